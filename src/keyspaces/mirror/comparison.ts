@@ -6,7 +6,6 @@ import type { ConvergenceResult } from '../database.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { firstOperationId } from '../operation-id.ts';
 import type { Gossip } from './gossip.ts';
-import type { MirrorMessages } from './messages.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
@@ -25,16 +24,14 @@ interface PendingSync {
 export class Comparison {
   readonly #keyspace: MirrorKeyspace;
   readonly #host: EngineHost;
-  readonly #messages: MirrorMessages;
   readonly #gossip: Gossip;
   readonly #clock: Clock;
   readonly #polls: Polls<Uint32Array>;
   #syncs: PendingSync[] = [];
 
-  constructor(keyspace: MirrorKeyspace, host: EngineHost, messages: MirrorMessages, gossip: Gossip, clock: Clock) {
+  constructor(keyspace: MirrorKeyspace, host: EngineHost, gossip: Gossip, clock: Clock) {
     this.#keyspace = keyspace;
     this.#host = host;
-    this.#messages = messages;
     this.#gossip = gossip;
     this.#clock = clock;
     const firstId = firstOperationId({ actors: host.actors, self: host.actors.intern(host.actor) });
@@ -49,8 +46,7 @@ export class Comparison {
       members: peers.filter(({ isSelf }) => !isSelf),
       timeoutMs: TIMEOUT_MS,
       needsAllLinks: true,
-      send: (peer, id) =>
-        this.#host.send(peer, this.#messages.encode(this.#keyspace.policy.db, { kind: 'compare', id })),
+      send: (peer, id) => this.#gossip.send(peer, { kind: 'compare', id }),
       onResponse: words => {
         for (let i = 0; i < words.length; i++) if (words[i] !== own[i]) differing.add(i >>> 1);
       },
@@ -59,10 +55,7 @@ export class Comparison {
   }
 
   onCompare(from: Peer, id: number): void {
-    this.#host.send(
-      from,
-      this.#messages.encode(this.#keyspace.policy.db, { kind: 'compared', id, words: this.#digests() }),
-    );
+    this.#gossip.send(from, { kind: 'compared', id, words: this.#digests() });
   }
 
   onCompared(from: Peer, id: number, words: Uint32Array): void {

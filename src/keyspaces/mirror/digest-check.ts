@@ -6,7 +6,7 @@ import { scanPositionOf } from '../../storage/operations/key-page.ts';
 import type { RecordStore } from '../../storage/record-store.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { Gossip } from './gossip.ts';
-import type { KeyRange, MirrorMessage, MirrorMessages } from './messages.ts';
+import type { KeyRange, MirrorMessage } from './messages.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import { SummaryVector } from './summary-vector.ts';
 
@@ -33,7 +33,6 @@ type Run = Digests['runs'][number];
 export class DigestCheck {
   readonly #keyspace: MirrorKeyspace;
   readonly #host: EngineHost;
-  readonly #messages: MirrorMessages;
   readonly #gossip: Gossip;
   #nextMs: number;
   #nextSlot = 0;
@@ -41,10 +40,9 @@ export class DigestCheck {
   #received: { readonly from: Peer; readonly digests: Digests } | undefined;
   #mismatches = 0;
 
-  constructor(keyspace: MirrorKeyspace, host: EngineHost, messages: MirrorMessages, gossip: Gossip) {
+  constructor(keyspace: MirrorKeyspace, host: EngineHost, gossip: Gossip) {
     this.#keyspace = keyspace;
     this.#host = host;
-    this.#messages = messages;
     this.#gossip = gossip;
     this.#nextMs = host.clock.monotonicMs() + INTERVAL_MS;
   }
@@ -61,7 +59,7 @@ export class DigestCheck {
 
   tick(): void {
     this.#compare();
-    const { store, summary, isComplete, policy } = this.#keyspace;
+    const { store, summary, isComplete } = this.#keyspace;
     const { clock, random } = this.#host;
     if (clock.monotonicMs() < this.#nextMs) return;
     this.#nextMs = clock.monotonicMs() + INTERVAL_MS;
@@ -72,7 +70,7 @@ export class DigestCheck {
     const { runs, records } = this.#nextRuns(atMs);
     // A single slot may exceed the limit.
     this.#nextMs += INTERVAL_MS * Math.max(0, records / RECORDS_PER_CHECK - 1);
-    this.#host.send(peer, this.#messages.encode(policy.db, { kind: 'digests', summary, atMs, runs }));
+    this.#gossip.send(peer, { kind: 'digests', summary, atMs, runs });
   }
 
   #nextRuns(atMs: number): { readonly runs: readonly Run[]; readonly records: number } {

@@ -232,7 +232,7 @@ export class Gossip {
     const { repairs } = state;
     state.repairs = undefined;
     const ranges = repairs ?? this.#fetchedRange();
-    if (!this.#send(peer, ranges ? { kind: 'pullRanges', id, summary, ranges } : { kind: 'pull', id, summary })) return;
+    if (!this.send(peer, ranges ? { kind: 'pullRanges', id, summary, ranges } : { kind: 'pull', id, summary })) return;
     const delta = new IncomingDelta(
       this.#keyspace,
       this.#host.workingMemory,
@@ -301,7 +301,7 @@ export class Gossip {
   #greetAny(): void {
     const { stableUpTo } = this.#keyspace;
     const peer = randomElement(this.#host.random, this.linkedPeers());
-    if (peer !== undefined) this.#send(peer, { kind: 'greeting', digest: this.#digest(), stableUpTo });
+    if (peer !== undefined) this.send(peer, { kind: 'greeting', digest: this.#digest(), stableUpTo });
   }
 
   #digest(): Digest {
@@ -393,7 +393,7 @@ export class Gossip {
     pull.waitsForDisk = !this.#keyspace.durability.hasBufferSpace;
     if (pull.waitsForDisk) return;
     pull.untilMs = Math.max(pull.untilMs, this.#deadlineMs(pull.from, 0));
-    this.#send(pull.from, { kind: 'next', id: pull.id });
+    this.send(pull.from, { kind: 'next', id: pull.id });
   }
 
   #endPull(): void {
@@ -455,7 +455,8 @@ export class Gossip {
     return this.#catchUp.isPostponed(peer, usable);
   }
 
-  #send(to: Peer, message: MirrorMessage): boolean {
+  /** Sends any message of this keyspace. @returns false if it was certainly not sent. */
+  send(to: Peer, message: MirrorMessage): boolean {
     return this.#host.send(to, this.#messages.encode(this.#keyspace.policy.db, message));
   }
 }

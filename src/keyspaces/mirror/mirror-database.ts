@@ -108,21 +108,15 @@ export class MirrorDatabase implements KeyedDatabase {
       deltaLimits(options.mirrorStagingBytes ?? stagedBytesOf(host.workingMemory.limits));
     this.gossip = new Gossip(this.keyspace, host, messages, limits, this.#lock);
     this.absence = new Absence(this.gossip, host.clock, () => this.#peers());
-    this.digestCheck = new DigestCheck(this.keyspace, host, messages, this.gossip);
-    this.#stability = new Stability(this.keyspace, host, messages, this.#lock);
-    this.#comparison = new Comparison(this.keyspace, host, messages, this.gossip, this.#lock.clock);
+    this.digestCheck = new DigestCheck(this.keyspace, host, this.gossip);
+    this.#stability = new Stability(this.keyspace, host, this.gossip, this.#lock);
+    this.#comparison = new Comparison(this.keyspace, host, this.gossip, this.#lock.clock);
     this.#tombstones = new StableTombstones(this.keyspace, this.#stability, host.clock);
     const { store, collections, durability } = this.keyspace;
     this.collections = collections;
     this.transactions = new Transactions(this.keyspace, host);
-    const isSingleNode = (): boolean => this.#peers().length === 1;
-    const placement = {
-      get isSingleNode(): boolean {
-        return isSingleNode();
-      },
-    };
     this.maintenance = new StoreMaintenance(
-      { store, collections, durability, placement },
+      { store, collections, durability, placement: this },
       host.clock,
       () => host.keyspaceEvents.publisherOfExpired(policy.db, () => this.#peers()),
       key => this.#sweep(key),
@@ -214,6 +208,10 @@ export class MirrorDatabase implements KeyedDatabase {
 
   #peers(): readonly Peer[] {
     return this.#members.peers;
+  }
+
+  get isSingleNode(): boolean {
+    return this.#peers().length === 1;
   }
 
   get replicaCount(): number {

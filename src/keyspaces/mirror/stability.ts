@@ -4,8 +4,9 @@ import { Polls } from '../../cluster/peers/polls.ts';
 import { CONFIRMATION_TIMEOUT_MS } from '../durability.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { firstOperationId } from '../operation-id.ts';
+import type { Gossip } from './gossip.ts';
 import type { MergeLock } from './merge-lock.ts';
-import type { MirrorMessage, MirrorMessages } from './messages.ts';
+import type { MirrorMessage } from './messages.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import { SummaryVector } from './summary-vector.ts';
 
@@ -53,7 +54,7 @@ interface Survey {
 export class Stability {
   readonly #keyspace: MirrorKeyspace;
   readonly #host: EngineHost;
-  readonly #messages: MirrorMessages;
+  readonly #gossip: Gossip;
   readonly #lock: MergeLock;
   readonly #polls: Polls<SurveyResponse>;
   #peers: readonly Peer[];
@@ -65,10 +66,10 @@ export class Stability {
   /** The surveys whose writes this node does not all have yet, oldest first. Gossip may take longer than an interval. */
   #surveyed: readonly Survey[] = [];
 
-  constructor(keyspace: MirrorKeyspace, host: EngineHost, messages: MirrorMessages, lock: MergeLock) {
+  constructor(keyspace: MirrorKeyspace, host: EngineHost, gossip: Gossip, lock: MergeLock) {
     this.#keyspace = keyspace;
     this.#host = host;
-    this.#messages = messages;
+    this.#gossip = gossip;
     this.#lock = lock;
     this.#peers = host.members.peers;
     const firstId = firstOperationId({ actors: host.actors, self: host.actors.intern(host.actor) });
@@ -108,13 +109,13 @@ export class Stability {
 
   /** Requests a member's summary vector, which it sends once that is durable. The id belongs to no survey. */
   requestDurable(peer: Peer): void {
-    this.#send(peer, { kind: 'survey', id: 0 });
+    this.#gossip.send(peer, { kind: 'survey', id: 0 });
   }
 
   onSurvey(from: Peer, id: number): void {
     const response = this.#response();
     if (response === undefined) return;
-    this.#keyspace.durability.whenDurable(() => this.#send(from, { kind: 'surveyed', id, ...response }));
+    this.#keyspace.durability.whenDurable(() => this.#gossip.send(from, { kind: 'surveyed', id, ...response }));
   }
 
   onSurveyed(from: Peer, message: Extract<MirrorMessage, { kind: 'surveyed' }>): void {
@@ -146,7 +147,7 @@ export class Stability {
       members: [...others, self],
       timeoutMs: CONFIRMATION_TIMEOUT_MS,
       resendMs: RESEND_MS,
-      send: (peer, id) => peer === self || this.#send(peer, { kind: 'survey', id }),
+      send: (peer, id) => peer === self || this.#gossip.send(peer, { kind: 'survey', id }),
       onResponse: response => this.#count(survey, response),
       done: failure => {
         if (failure === undefined) this.#conclude(survey);
@@ -184,9 +185,5 @@ export class Stability {
     this.#surveyed = this.#surveyed.slice(index + 1);
     this.#causallyStableUpTo = Math.max(this.#causallyStableUpTo, stableUpTo);
     this.#keyspace.raiseBase(laterAbove);
-  }
-
-  #send(to: Peer, message: MirrorMessage): boolean {
-    return this.#host.send(to, this.#messages.encode(this.#keyspace.policy.db, message));
   }
 }
