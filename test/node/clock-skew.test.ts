@@ -36,9 +36,9 @@ function writtenMs(nodes: Nodes, name: string, key: string, db = 1): number | un
 
 /** From now on the node trusts its own clock, whatever the others' show. */
 function blind(nodes: Nodes, name: string): void {
-  const { guard } = leaderlessOf(nodes.nodes.get(name)!)!.context;
+  const { clock } = leaderlessOf(nodes.nodes.get(name)!)!.context;
   const ownMs = () => 1_800_000_000_000 + nodes.nowMs + (nodes.wallOffsetsMs.get(name) ?? 0);
-  vi.spyOn(guard, 'wallMs').mockImplementation(ownMs);
+  vi.spyOn(clock, 'wallMs').mockImplementation(ownMs);
 }
 
 afterEach(() => {

@@ -79,7 +79,7 @@ class Replica {
     const held = collections.has(SLOT, KEY) ? store.fieldMaps.fieldsOf(SLOT, KEY) : [];
     if (held !== undefined && mayUseMap) {
       const change = value === undefined ? deletionOf(key) : writeOf(key, Buffer.from(value), wallMs);
-      const { record } = nextVersion({ actors, stamps, self, guard: { stampMs: () => wallMs } }, held, [change]);
+      const { record } = nextVersion({ actors, stamps, self, clock: { stampMs: () => wallMs } }, held, [change]);
       const message = { key: fieldMapKeyOf(KEY), record };
       this.receive([message]);
       return message;

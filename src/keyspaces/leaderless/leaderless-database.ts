@@ -141,7 +141,7 @@ export class LeaderlessDatabase implements KeyedDatabase {
     if (!keyspace.peersHaveMemoryFor(value.length) || keyspace.collections.has(slot, key)) return false;
     if (this.durability.isOnDisk && refusalBySpace(this.durability.space, key.length + value.length, context.here.name))
       return false;
-    if (context.guard.cannotTimestampReason !== undefined || this.policy.ttlMs) return false;
+    if (context.clock.cannotTimestampReason !== undefined || this.policy.ttlMs) return false;
     const route = this.policy.coordinator === 'first' ? firstOwners.firstOwnerOf(keyspace, slot) : undefined;
     if ((route !== undefined && route !== context.here) || catchUp.delaysBlindWrites(keyspace, slot)) return false;
     const hash = keyspace.store.hashOf(key);

@@ -219,7 +219,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     const route = this.firstOwners.routeOf(keyspace, operation);
     if (route !== undefined) return route === this.context.here;
     const { slot } = operation;
-    const cannotTimestamp = isWrite(operation) && this.context.guard.cannotTimestampReason !== undefined;
+    const cannotTimestamp = isWrite(operation) && this.context.clock.cannotTimestampReason !== undefined;
     if (keyspace.canReadLocally(slot) && !cannotTimestamp)
       return !keyspace.defersToPeers || !coordinatingReplicasOf(keyspace, operation).some(hasRoomToCoordinate);
     if (!keyspace.placement.ownsSlot(slot)) return false;
@@ -440,12 +440,12 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
 
   /** Records that are neither served nor acknowledged, because their timestamps are too far in the future. */
   quarantined(): readonly QuarantinedRecord[] {
-    const { quarantine, actors, guard } = this.context;
+    const { quarantine, actors, clock } = this.context;
     return [...quarantine.list()].map(({ from, keyspace, key, record }) => ({
       db: keyspace.db,
       key: clientKeyOf(key),
       dot: actors.dotText(record.dot),
-      aheadMs: guard.aheadMs(record.dot.stamp),
+      aheadMs: clock.aheadMs(record.dot.stamp),
       from: from.name,
     }));
   }
@@ -469,12 +469,8 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
         return send(to, message);
       };
     return {
+      ...host,
       ...epochFields(host.topology, host.members.peers),
-      clock: host.clock,
-      guard: host.clock,
-      stamps: host.stamps,
-      actors: host.actors,
-      processes: host.processes,
       self: host.actors.intern(host.actor),
       here: host.self,
       keyspaces: this.keyspaces,
@@ -488,11 +484,6 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       heldVersions: new HeldVersions(),
       quarantine: new Quarantine(host.clock),
       counters,
-      keyspaceEvents: host.keyspaceEvents,
-      soon: action => host.soon(action),
-      allSupport: feature => host.allSupport(feature),
-      assumeSupport: feature => host.assumeSupport(feature),
-      sawEpoch: (from, epoch) => host.sawEpoch(from, epoch),
       sendBatched: (to, message) => batched.send(to, message),
       sendTogether: action => batched.together(action),
       send: afterBatch((to, message) => host.send(to, message)),

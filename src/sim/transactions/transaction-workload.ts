@@ -211,5 +211,5 @@ function isStarting(process: SimProcess | undefined, db: number): boolean {
   if (process === undefined) return false;
   const keyspace = storedKeyspace(process.node, db);
   if (keyspace === undefined || keyspace.isLoading || process.node.member.unavailableReason !== undefined) return true;
-  return leaderlessOf(process.node)!.context.guard.cannotTimestampReason?.includes('not been compared') === true;
+  return leaderlessOf(process.node)!.context.clock.cannotTimestampReason?.includes('not been compared') === true;
 }

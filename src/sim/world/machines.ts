@@ -242,6 +242,6 @@ function addCounters(totals: CounterTotals, { node }: SimProcess): void {
 
 /** Whether the node refuses to timestamp writes because of its clock. Strong keyspaces use no timestamps. */
 function distrustsClock({ node }: SimProcess, dbs: readonly number[]): boolean {
-  const isRefusing = leaderlessOf(node)?.context.guard.cannotTimestampReason !== undefined;
+  const isRefusing = leaderlessOf(node)?.context.clock.cannotTimestampReason !== undefined;
   return isRefusing && dbs.some(db => storedKeyspace(node, db) !== undefined);
 }

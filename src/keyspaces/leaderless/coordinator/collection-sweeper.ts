@@ -65,9 +65,9 @@ export class CollectionSweeper {
   }
 
   #maySweep(slot: number): boolean {
-    const { isSettled, guard } = this.#context;
+    const { isSettled, clock } = this.#context;
     const owners = this.#keyspace.placement.replicasOf(slot);
     const areReachable = owners.every(peer => peer.isSelf || peer.reachable);
-    return isSettled && owners[0]!.isSelf && areReachable && guard.cannotTimestampReason === undefined;
+    return isSettled && owners[0]!.isSelf && areReachable && clock.cannotTimestampReason === undefined;
   }
 }

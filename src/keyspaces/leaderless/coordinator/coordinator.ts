@@ -235,18 +235,18 @@ export class Coordinator {
 
   /** Advances the HLC, so that a write supersedes everything that its client has seen (invariant 2). */
   #advanceClock({ session }: KeyOperation): void {
-    const { guard, stamps } = this.#context;
-    if (session !== undefined && !guard.isTooFarAhead(session.afterStamp)) stamps.observe(session.afterStamp);
+    const { clock, stamps } = this.#context;
+    if (session !== undefined && !clock.isTooFarAhead(session.afterStamp)) stamps.observe(session.afterStamp);
   }
 
   /** Why this node must decline to coordinate the operation; undefined if it can coordinate. */
   declineReason({ durability, collections }: Keyspace, operation: KeyOperation): string | undefined {
-    const { guard, actors, self } = this.#context;
+    const { clock, actors, self } = this.#context;
     if (operation.kind === 'call' && collections.dumps.lacks(operation)) return NO_SUCH_DUMP;
     if (!isWrite(operation)) return undefined;
     if (durability.refusal !== undefined) return `the disk of ${nodeOfActor(actors.nameOf(self))} refuses writes`;
-    if (guard.cannotTimestampReason === undefined) return undefined;
-    return `the clock of ${nodeOfActor(actors.nameOf(self))} ${guard.cannotTimestampReason}`;
+    if (clock.cannotTimestampReason === undefined) return undefined;
+    return `the clock of ${nodeOfActor(actors.nameOf(self))} ${clock.cannotTimestampReason}`;
   }
 
   /**

@@ -191,8 +191,8 @@ export class FirstOwners {
 
   /** After a stall, commands from the sockets may come before the next tick. */
   #checkSelf(): void {
-    const { clock, guard, keyspaces } = this.#context;
-    let isWilling = !this.#isStopping && guard.cannotTimestampReason === undefined;
+    const { clock, keyspaces } = this.#context;
+    let isWilling = !this.#isStopping && clock.cannotTimestampReason === undefined;
     for (const keyspace of keyspaces.values()) {
       const { rebuild, durability, defersToPeers } = keyspace;
       isWilling &&= rebuild.slotsLeft === 0 && durability.refusal === undefined;

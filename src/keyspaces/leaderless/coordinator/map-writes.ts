@@ -20,7 +20,7 @@ import type { RecordChange } from '../../crdt/record-changes.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 
-type Writer = Pick<ReplicationContext, 'actors' | 'stamps' | 'self'> & { readonly guard: Pick<ClockGuard, 'stampMs'> };
+type Writer = Pick<ReplicationContext, 'actors' | 'stamps' | 'self'> & { readonly clock: Pick<ClockGuard, 'stampMs'> };
 
 export interface RecordWrite {
   readonly key: Uint8Array;
@@ -97,13 +97,13 @@ function contentBytesOf(changes: readonly RecordChange[]): number {
 
 /** Timestamps the changes, and applies them to a copy of the map's fields. */
 export function nextVersion(
-  { actors, stamps, guard, self }: Writer,
+  { actors, stamps, clock, self }: Writer,
   held: readonly MappedField[],
   changes: readonly RecordChange[],
 ): Merge {
   const fields = [...held];
   for (const { key, mutation } of changes) {
-    const dot = { actor: self, stamp: stamps.next(mutation.madeAtMs ?? guard.stampMs()) };
+    const dot = { actor: self, stamp: stamps.next(mutation.madeAtMs ?? clock.stampMs()) };
     apply(actors, fields, asBuffer(nameIn(key)), mutation, dot);
   }
   const value = encodeFieldMap(actors, { fields, isPromoted: false });

@@ -104,10 +104,10 @@ export class PendingWrite {
     return isVersion(this.attempt.record, storedVersionOf(store, ref)) && !store.records.isTombstone(ref);
   }
 
-  addUnobserved({ actors, guard, stamps }: ReplicationContext, { totals, fieldsStamp }: UnobservedWrites): void {
+  addUnobserved({ actors, clock, stamps }: ReplicationContext, { totals, fieldsStamp }: UnobservedWrites): void {
     // A write at W = 1 promises no order, so it replaces only what this node has observed.
     if (!this.#isBlind || this.attempt.quorum.countsRebuilding) return;
-    const accepted = totals.filter(({ stamp }) => !guard.isTooFarAhead(stamp));
+    const accepted = totals.filter(({ stamp }) => !clock.isTooFarAhead(stamp));
     for (const { stamp } of accepted) stamps.observe(stamp);
     this.unobserved = {
       totals: joinTotals(actors, this.unobserved?.totals ?? [], accepted),

@@ -35,8 +35,8 @@ export class Replicator {
    */
   setLocally(keyspace: Keyspace, slot: number, hash: number, key: Uint8Array, value: Uint8Array): void {
     const { store } = keyspace;
-    const { stamps, guard, self } = this.#context;
-    const stamp = stamps.next(guard.stampMs());
+    const { stamps, clock, self } = this.#context;
+    const stamp = stamps.next(clock.stampMs());
     const ref = store.putValue(slot, hash, key, value, stamp, self, NEVER);
     if (keyspace.isSoleReplica) return;
     this.replicateWithoutWaiting(keyspace, slot, key, recordOfSet(store, ref, { actor: self, stamp }, value, NEVER));
@@ -59,14 +59,14 @@ export class Replicator {
     key: Uint8Array,
     mutation: Mutation | Merge,
   ): StoredRecord {
-    const { guard, stamps, self, clock } = this.#context;
+    const { clock, stamps, self } = this.#context;
     const { placement } = keyspace;
     if (mutation.kind === 'merge') {
       mergeRecreated(keyspace.store, slot, hash, key, mutation.record);
       return mutation.record;
     }
     if (isFieldKey(key)) keyspace.store.fieldMaps.promote(slot, clientKeyOf(key));
-    const stamp = stamps.next(mutation.madeAtMs ?? guard.stampMs());
+    const stamp = stamps.next(mutation.madeAtMs ?? clock.stampMs());
     const store = keyspace.storeOf(slot);
     const ref = storeMutation(store, slot, hash, key, mutation, stamp, self, clock);
     const dot = { actor: self, stamp };

@@ -241,7 +241,7 @@ export class WriteCoordinator {
   onReplicated(from: Peer, message: Replicated): void {
     this.fieldAcks.acknowledged(from, message.id);
     const write = this.#pending.get(message.id);
-    if (this.#context.guard.isTooFarAhead(message.stamp)) return;
+    if (this.#context.clock.isTooFarAhead(message.stamp)) return;
     this.#context.stamps.observe(message.stamp);
     if (write === undefined) return this.#context.timers.acknowledgedLate(message.id);
     // A delayed response to an earlier timestamp of this write.

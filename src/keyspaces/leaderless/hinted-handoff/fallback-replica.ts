@@ -48,7 +48,7 @@ export class FallbackReplica {
     }
     const stamp = stampOf(record);
     if (record.dot.stamp <= this.#confirmedStamp) return this.#respondBehind(from, id, this.#confirmedStamp);
-    if (this.#context.guard.isTooFarAhead(stamp) || !this.#hints.hasMemoryFor(keyspace, key, record.value)) return;
+    if (this.#context.clock.isTooFarAhead(stamp) || !this.#hints.hasMemoryFor(keyspace, key, record.value)) return;
     const outcome = applyRemoteRecord(this.#context, from, keyspace, slot, key, record);
     if (outcome === 'rejected') return;
     this.#hints.keep(keyspace, slot, keyspace.store.hashOf(key), record.dot.stamp, peers);

@@ -1,16 +1,11 @@
-import type { ActorIndex, Actors } from '../../../cluster/clocks/actors.ts';
-import type { ClockGuard } from '../../../cluster/clocks/clock-guard.ts';
-import type { HybridClock } from '../../../cluster/clocks/hybrid-clock.ts';
+import type { ActorIndex } from '../../../cluster/clocks/actors.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import type { ProcessFacts } from '../../../cluster/topology/group-members.ts';
 import { isFieldKey } from '../../../lib/field-key.ts';
-import type { Clock } from '../../../lib/ports/clock.ts';
-import type { BusFeature } from '../../../lib/ports/outbox.ts';
 import { type MergeOutcome, NO_RECORD } from '../../../storage/record-store.ts';
 import type { StoredRecord } from '../../../storage/records/record.ts';
 import { mergeRecreated } from '../../../storage/records/recreated-keys.ts';
 import { stampOf, versionOf } from '../../../storage/records/versions.ts';
-import type { KeyspaceEvents } from '../../keyspace-events.ts';
+import type { EngineHost } from '../../engine-host.ts';
 import type { BatchMessages } from '../../wire/batch-messages.ts';
 import type { ForwardMessages } from '../../wire/forward-messages.ts';
 import type { LayoutCodec } from '../../wire/layout.ts';
@@ -42,11 +37,7 @@ export interface ReplicationLimits {
 export const ROUND_TRIPS_PER_STEP = 4;
 
 /** What all components of the engine share. */
-export interface ReplicationContext {
-  readonly clock: Clock;
-  readonly stamps: HybridClock;
-  readonly actors: Actors;
-  readonly processes: ProcessFacts;
+export interface ReplicationContext extends Omit<EngineHost, 'self' | 'topology' | 'members'> {
   /** The actor of this process. */
   readonly self: ActorIndex;
   /** This node as one of the peers. */
@@ -69,28 +60,12 @@ export interface ReplicationContext {
   readonly limits: ReplicationLimits;
   readonly timers: RequestTimers;
   readonly heldVersions: HeldVersions;
-  readonly guard: ClockGuard;
   readonly quarantine: Quarantine;
   readonly counters: ReplicationCounters;
-  readonly keyspaceEvents: KeyspaceEvents;
-  /** Whether all members have the feature. */
-  allSupport(feature: BusFeature): boolean;
-  /** As `ClusterHost.assumeSupport`. */
-  assumeSupport(feature: BusFeature): void;
-  /** Runs the action at the end of this event-loop iteration. */
-  soon(action: () => void): void;
-  /** Reports a message of another epoch, so that the lagging node learns of the later one. */
-  sawEpoch(from: Peer, epoch: number): void;
-  /** @returns false if the message was certainly not sent. */
-  send(to: Peer, message: Encoded): boolean;
   /** Like `send`, for a write or its acknowledgement. Batched per event-loop iteration. */
   sendBatched(to: Peer, message: Encoded): boolean;
   /** What the action passes to `sendBatched` reaches each peer in one message, which that merges in one step. */
   sendTogether(action: () => void): void;
-  /** Like `send`, for replies to forwarded operations. Also reaches members that have just left. */
-  respond(to: Peer, message: Encoded): boolean;
-  /** Like `send`, but delivered after everything sent to this peer before. */
-  sendOrdered(to: Peer, message: Encoded): boolean;
 }
 
 /** Whether a message is of the current epoch. If not, the lagging node is notified of the later one. */

@@ -78,10 +78,10 @@ export class LeaderlessSession implements SessionState {
    * rebuilding it or have a skewed clock.
    */
   #versionOf(slot: number, key: Uint8Array): SeenVersion | undefined {
-    const { actors, clock, guard } = this.#context;
+    const { actors, clock } = this.#context;
     const hash = this.#keyspace.store.hashOf(key);
     const [elsewhere, tracked] = [this.#elsewhere?.get(slot, hash), this.#here.get(slot, hash)];
-    if (this.#keyspace.canReadLocally(slot) && guard.cannotTimestampReason === undefined) return elsewhere ?? tracked;
+    if (this.#keyspace.canReadLocally(slot) && clock.cannotTimestampReason === undefined) return elsewhere ?? tracked;
     const here = tracked ?? this.#untrackedVersionOf(slot, key);
     if (here === undefined) return elsewhere;
     const confirmed = this.#shared.fieldAcks.confirm(this.#keyspace, slot, here);
@@ -242,7 +242,7 @@ export class LeaderlessSession implements SessionState {
 
   /** Advances the HLC, so that the session's next write supersedes all that it has seen (invariant 2). */
   #observe(stamp: Stamp): void {
-    const { guard, stamps } = this.#context;
-    if (!guard.isTooFarAhead(stamp)) stamps.observe(stamp);
+    const { clock, stamps } = this.#context;
+    if (!clock.isTooFarAhead(stamp)) stamps.observe(stamp);
   }
 }

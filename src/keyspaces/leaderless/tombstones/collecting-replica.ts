@@ -37,10 +37,10 @@ export class CollectingReplica {
     const { id, step, entries, lowWatermark } = request;
     switch (step) {
       case 'propose': {
-        const { guard } = this.#context;
-        const wallMs = guard.wallMs();
+        const { clock } = this.#context;
+        const wallMs = clock.wallMs();
         // While this node's clock is `doubtful`, no value counts as expired.
-        const upToMs = guard.mayDropExpired ? wallMs : 0;
+        const upToMs = clock.mayDropExpired ? wallMs : 0;
         const held = Uint8Array.from(entries, entry => (holdsTombstone(keyspace, entry, upToMs) ? 1 : 0));
         // Once other replicas have removed the tombstone, an older value must not reappear from this node's disk.
         return keyspace.durability.whenDurable(() => respond({ id, step, lowWatermark, held }));

@@ -67,7 +67,7 @@ export class DeliveryBarrier {
 
   /** Responds to a member's barrier, after everything that this node has sent to that member. */
   onBarrier(from: Peer, { id, epoch, upTo }: BarrierRequest): void {
-    if (!isOfThisEpoch(this.#context, from, epoch) || this.#context.guard.isTooFarAhead(upTo)) return;
+    if (!isOfThisEpoch(this.#context, from, epoch) || this.#context.clock.isTooFarAhead(upTo)) return;
     this.#undelivered.confirm(upTo);
     // Determined before the flush: a record that is removed during the flush may still be on disk afterwards.
     const lowWatermark = this.#undelivered.minStamp();

@@ -50,12 +50,12 @@ export class Flushes {
   }
 
   flush(keyspace: Keyspace, sink: OutcomeSink): void {
-    const { guard, here } = this.#context;
+    const { clock, here } = this.#context;
     const { refused } = keyspace.durability;
     const fail = (reason: string): void => sink.complete({ status: 'unavailable', reason });
     if (refused !== undefined) return sink.complete(refused);
-    if (guard.cannotTimestampReason !== undefined)
-      return fail(`the clock of ${here.name} ${guard.cannotTimestampReason}`);
+    if (clock.cannotTimestampReason !== undefined)
+      return fail(`the clock of ${here.name} ${clock.cannotTimestampReason}`);
     const { db } = keyspace;
     this.polls.begin({
       send: (peer, id) =>
@@ -84,7 +84,7 @@ export class Flushes {
   /** Receives a flush from a peer. If it is new, this node applies it and notifies all others. */
   onFlushed(from: Peer, { db, flush, wantsAnswer }: Flushed): void {
     const keyspace = this.#context.keyspaces.get(db);
-    if (keyspace === undefined || this.#context.guard.isTooFarAhead(flush.stamp)) return;
+    if (keyspace === undefined || this.#context.clock.isTooFarAhead(flush.stamp)) return;
     this.#context.stamps.observe(flush.stamp);
     keyspace.lastFlush.confirmedBy(from, flush);
     if (keyspace.flush(flush)) this.#spread(keyspace);
@@ -133,9 +133,9 @@ export class Flushes {
   }
 
   #begin(keyspace: Keyspace, replies: Iterable<Reply>, sink: OutcomeSink): void {
-    const { guard, stamps, self, clock } = this.#context;
-    for (const { stamp } of replies) if (!guard.isTooFarAhead(stamp)) stamps.observe(stamp);
-    keyspace.flush({ actor: self, stamp: stamps.next(guard.stampMs()) });
+    const { clock, stamps, self } = this.#context;
+    for (const { stamp } of replies) if (!clock.isTooFarAhead(stamp)) stamps.observe(stamp);
+    keyspace.flush({ actor: self, stamp: stamps.next(clock.stampMs()) });
     this.#pending.add({ keyspace, startedMs: clock.monotonicMs(), sink });
     this.#spread(keyspace);
   }

@@ -237,7 +237,7 @@ describe('A record of a slot that the node no longer owns', () => {
   it("is kept if the owner's newer record has a timestamp too far ahead, and that one is not stored when it is due", () => {
     const { network, key, owner, outsider } = withLeftover();
     const { context } = network.node(outsider).engine;
-    context.guard.judged({ state: 'ok', offsetMs: 0, latestMs: 0 }, 0);
+    context.clock.judged({ state: 'ok', offsetMs: 0, latestMs: 0 }, 0);
     network.node(owner).wallOffsetMs = 4_000;
     give(network, owner, outsider, key);
     network.node(owner).disk.follow();

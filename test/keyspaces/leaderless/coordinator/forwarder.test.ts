@@ -85,7 +85,7 @@ describe('A node that holds no copy of the key', () => {
   it('gives a write to a second coordinator if the first declines because its clock is skewed, and reports that if all do', () => {
     const { network, replicas, stranger } = fiveNodes();
     const off = (name: string) =>
-      network.node(name).engine.context.guard.judged({ state: 'off', offsetMs: 5_000, latestMs: 0 }, 0);
+      network.node(name).engine.context.clock.judged({ state: 'off', offsetMs: 5_000, latestMs: 0 }, 0);
     off(replicas[0]);
     const outcomes = network.set(stranger, KEY, 'v');
     network.settle();

@@ -215,7 +215,7 @@ describe('Reads that query other replicas', () => {
 describe('Read repair', () => {
   it('sends nothing if everything that was found is quarantined', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.node('n1').engine.context.guard.judged({ state: 'ok', offsetMs: 0, latestMs: 0 }, 0);
+    network.node('n1').engine.context.clock.judged({ state: 'ok', offsetMs: 0, latestMs: 0 }, 0);
     for (const name of ['n2', 'n3']) {
       network.node(name).wallOffsetMs = 3_600_000;
       network.plant(name, 'k', 'ahead');

@@ -7,7 +7,7 @@ const OK = { state: 'ok', offsetMs: 0, latestMs: 0 } as const;
 /** Three nodes. The clock of n3 is ahead, which only the other two know. */
 function network(aheadMs: number): TestNetwork {
   const nodes = new TestNetwork({ nodes: 3, keyspaces: [EVENTUAL, QUORUM] });
-  for (const name of ['n1', 'n2']) nodes.node(name).engine.context.guard.judged(OK, 0);
+  for (const name of ['n1', 'n2']) nodes.node(name).engine.context.clock.judged(OK, 0);
   nodes.node('n3').wallOffsetMs = aheadMs;
   return nodes;
 }
@@ -107,7 +107,7 @@ describe('The quarantine', () => {
   it('keeps a fallback replica from storing and acknowledging future-dated records', () => {
     const nodes = new TestNetwork({ nodes: 5, keyspaces: [SLOPPY] });
     const [coordinator, second, third] = nodes.replicasOf('k', SLOPPY.db) as [string, string, string];
-    for (const { name, engine } of nodes.nodes.values()) if (name !== coordinator) engine.context.guard.judged(OK, 0);
+    for (const { name, engine } of nodes.nodes.values()) if (name !== coordinator) engine.context.clock.judged(OK, 0);
     nodes.node(coordinator).wallOffsetMs = 3_600_000;
     for (const name of [second, third]) nodes.kill(name);
     const outcomes = nodes.set(coordinator, 'k', 'ahead', SLOPPY.db);
@@ -125,14 +125,14 @@ describe('The quarantine', () => {
     nodes.settle();
     nodes.del(first, 'k');
     nodes.settle();
-    for (const name of others) nodes.node(name).engine.context.guard.judged(OK, 0);
+    for (const name of others) nodes.node(name).engine.context.clock.judged(OK, 0);
     nodes.node(first).wallOffsetMs = 3_600_000;
     nodes.set(first, 'another', 'ahead');
     nodes.advance(COLLECTOR.intervalMs + 1_000);
     expect(nodes.sent.filter(ofType('barrier')).length).toBeGreaterThan(0);
     for (const name of others) {
-      const { guard, stamps } = nodes.node(name).engine.context;
-      expect(guard.aheadMs(stamps.last)).toBeLessThan(2_000);
+      const { clock, stamps } = nodes.node(name).engine.context;
+      expect(clock.aheadMs(stamps.last)).toBeLessThan(2_000);
     }
   });
 
@@ -146,8 +146,8 @@ describe('The quarantine', () => {
     const got = nodes.get('n2', 'k');
     nodes.advance(200);
     expect(got).toEqual([read('good')]);
-    const { guard, stamps } = nodes.node('n1').engine.context;
-    expect(guard.aheadMs(stamps.last)).toBeLessThan(2_000);
+    const { clock, stamps } = nodes.node('n1').engine.context;
+    expect(clock.aheadMs(stamps.last)).toBeLessThan(2_000);
     expect(nodes.node('n1').counters.restamps).toBe(0);
   });
 });
