@@ -187,13 +187,15 @@ export interface StrongCommands {
   killScripts(target: KillTarget, done: KillDone): void;
   /** Fails the requests of this node's clients now. Those that have not left this node will never run. */
   abortRequests(): void;
-  /**
-   * Bootstraps a new Raft group from the best replica on any live member, after a majority of the voters was lost.
-   *
-   * @param isForced also if members that may have later writes cannot be asked.
-   * @param done gets an error for clients if that is unnecessary, or may lose writes.
-   */
-  rebootstrap(shard: number | undefined, isForced: boolean, done: (error: string | undefined) => void): void;
+  readonly recovery: {
+    /**
+     * Bootstraps a new Raft group from the best replica on any live member, after a majority of the voters was lost.
+     *
+     * @param isForced also if members that may have later writes cannot be asked.
+     * @param done gets an error for clients if that is unnecessary, or may lose writes.
+     */
+    begin(shard: number | undefined, isForced: boolean, done: (error: string | undefined) => void): void;
+  };
   /**
    * Transfers leadership, lets this node's read lease end, and resolves the pops of this node's clients.
    *

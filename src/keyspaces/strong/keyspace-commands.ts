@@ -120,6 +120,7 @@ export class KeyspaceCommands implements StrongCommands {
     const { all, map } = this.#shards;
     return all.map(shard => ({
       ...shard.view.describe(),
+      localReads: shard.reads.localCount,
       ...(shard.lags && shard.view.voterCount > 1 && { isLagging: true }),
       ...(this.#warmUp.check(shard) && { isIndexing: true }),
       ...(isSharded(map) && { shard: shard.id }),
@@ -166,10 +167,6 @@ export class KeyspaceCommands implements StrongCommands {
     if (refusal !== undefined) return done(refusal);
     const command = commandOf(WANT_SHARDS, count);
     this.#shards.root.batcher.submit(internalRequest('write', 0, command, reply => done(errorIn(reply))));
-  }
-
-  rebootstrap(shard: number | undefined, isForced: boolean, done: (error: string | undefined) => void): void {
-    this.recovery.begin(shard, isForced, done);
   }
 
   // Shutdown and departure

@@ -31,6 +31,7 @@ import { GroupLogger } from './group/group-logger.ts';
 import { GroupView } from './group/group-view.ts';
 import { type LogLimits, maxLogBytes } from './group/log-limits.ts';
 import { Quiescence } from './group/quiescence.ts';
+import { Reads } from './group/reads.ts';
 import { replicasWanted, Voters } from './group/voters.ts';
 import { BusyScript } from './long-scripts/busy-script.ts';
 import { ScriptSupervisor } from './long-scripts/script-supervisor.ts';
@@ -99,6 +100,7 @@ export class Shard implements ShardContext {
   readonly router: VoterRouter;
   readonly waitReports: WaitReports;
   readonly group: Group;
+  readonly reads: Reads;
   readonly voters: Voters;
   readonly view: GroupView;
   readonly admission: Admission;
@@ -141,6 +143,7 @@ export class Shard implements ShardContext {
     });
     const group = new Group(actor, this.#groupPorts(), logLimits);
     this.group = group;
+    this.reads = new Reads(group, host, () => ports.searchQueued(this));
     this.#adoption = new MapAdoption(group, ports.map, ports.isMapConfirmed);
     this.voters = new Voters(group, policy, host, (to, message) => this.#sendTo(to, message));
     const view = new GroupView(group, this.voters, policy, host, () =>
@@ -194,7 +197,6 @@ export class Shard implements ShardContext {
         this.#waits.serve();
         this.eviction.check();
       },
-      searchQueued: () => this.#ports.searchQueued(this),
       failed: ({ index, args, error }) =>
         this.#log.error(ENTRY_FAILED, { db, index, ...describeFailure(TABLE, args, error) }),
       needsGrant: () => this.#supervisor.check(),
@@ -269,7 +271,7 @@ export class Shard implements ShardContext {
       if (snapshot !== undefined) this.#snapshots.add(snapshot);
       done(snapshot);
     };
-    if (this.group.reads.isCurrentWithoutDisk) begin(true);
+    if (this.reads.isCurrentWithoutDisk) begin(true);
     else if (this.router.canRunHere) this.group.whenUpToDate(begin);
     else done(undefined);
   }

@@ -174,7 +174,7 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     bootstrapGroup(db, shard, isForced, done) {
       const commands = databaseOf(db)?.commands;
       if (commands === undefined) done(notStrong(db));
-      else commands.rebootstrap(shard, isForced, done);
+      else commands.recovery.begin(shard, isForced, done);
     },
     shards: db => databaseOf(db)?.commands?.describeShards() ?? whyNoShards(db),
     reshard(db, count, done) {

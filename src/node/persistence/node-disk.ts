@@ -49,6 +49,15 @@ interface FlushWaiters {
 
 /** Decides when the node flushes its disk, and what happens if a flush fails. */
 export class NodeDisk implements FlushPort {
+  /** Whether clients should wait for the disk until the next tick. */
+  isBehind = false;
+  /** Whether the disk has had no room at a tick, and has not had `HEADROOM_BYTES` since. */
+  isFull = false;
+  /** When the last flush succeeded, or when the disk was opened. Unix milliseconds. */
+  lastFlushWallMs: number;
+  /** The duration and the result of the last `saveInBackground`. */
+  lastSaveMs: number | undefined;
+  lastSave: 'ok' | 'err' = 'ok';
   readonly #disk: Disk;
   readonly #options: NodeDiskOptions;
   readonly #log: Log;
@@ -57,8 +66,6 @@ export class NodeDisk implements FlushPort {
   #retryAtMs = 0;
   #isRetrying = false;
   readonly #backpressure = new DiskBackpressure();
-  #isBehind = false;
-  #isFull = false;
   /** In request order. Completed entries stay until they reach the head. */
   readonly #waiting = new Fifo<FlushWaiters>();
   #lastWaiters: FlushWaiters | undefined;
@@ -67,10 +74,7 @@ export class NodeDisk implements FlushPort {
   #declined: FlushDone[] = [];
   readonly #watchdog = new DiskWatchdog(FLUSH_TIMEOUT_MS);
   #loggedProblem: DiskProblem | undefined;
-  #lastFlushWallMs: number;
   #savingSinceWallMs: number | undefined;
-  #lastSaveMs: number | undefined;
-  #lastSave: 'ok' | 'err' = 'ok';
   readonly #wallMs: () => number;
 
   constructor(disk: Disk, options: NodeDiskOptions, ports: { readonly log: Log; wallMs(): number }) {
@@ -78,7 +82,7 @@ export class NodeDisk implements FlushPort {
     this.#options = options;
     this.#log = ports.log;
     this.#wallMs = ports.wallMs;
-    this.#lastFlushWallMs = ports.wallMs();
+    this.lastFlushWallMs = ports.wallMs();
   }
 
   get refusal(): string | undefined {
@@ -103,11 +107,6 @@ export class NodeDisk implements FlushPort {
     return Number.isFinite(roomBytes) ? Math.max(0, Math.floor(roomBytes)) : undefined;
   }
 
-  /** Whether the disk has had no room at a tick, and has not had `HEADROOM_BYTES` since. */
-  get isFull(): boolean {
-    return this.#isFull;
-  }
-
   get hasBufferSpace(): boolean {
     return this.#disk.pendingBytes <= this.#options.maxPendingBytes;
   }
@@ -120,18 +119,8 @@ export class NodeDisk implements FlushPort {
     return this.#disk.backlogBytes > LOW_WATER_BYTES;
   }
 
-  /** Whether clients should wait for the disk until the next tick. */
-  get isBehind(): boolean {
-    return this.#isBehind;
-  }
-
   get isClean(): boolean {
     return this.#disk.pendingBytes === 0;
-  }
-
-  /** When the last flush succeeded, or when the disk was opened. Unix milliseconds. */
-  get lastFlushWallMs(): number {
-    return this.#lastFlushWallMs;
   }
 
   /** Whether the disk has failed or is unresponsive. */
@@ -154,15 +143,6 @@ export class NodeDisk implements FlushPort {
 
   get savingForMs(): number | undefined {
     return this.#savingSinceWallMs === undefined ? undefined : this.#wallMs() - this.#savingSinceWallMs;
-  }
-
-  get lastSaveMs(): number | undefined {
-    return this.#lastSaveMs;
-  }
-
-  /** The result of the last `saveInBackground`. */
-  get lastSave(): 'ok' | 'err' {
-    return this.#lastSave;
   }
 
   flush(done: FlushDone, isAwaited = false): void {
@@ -220,8 +200,8 @@ export class NodeDisk implements FlushPort {
     this.#savingSinceWallMs = sinceWallMs;
     this.flush(isDurable => {
       this.#savingSinceWallMs = undefined;
-      this.#lastSaveMs = this.#wallMs() - sinceWallMs;
-      this.#lastSave = isDurable ? 'ok' : 'err';
+      this.lastSaveMs = this.#wallMs() - sinceWallMs;
+      this.lastSave = isDurable ? 'ok' : 'err';
     });
   }
 
@@ -231,7 +211,7 @@ export class NodeDisk implements FlushPort {
     this.#failLateFlushes();
     this.#checkRoom();
     const { failure, pendingBytes, backlogBytes } = this.#disk;
-    this.#isBehind = this.#backpressure.observe(backlogBytes) && this.#problem === undefined;
+    this.isBehind = this.#backpressure.observe(backlogBytes) && this.#problem === undefined;
     if (failure !== undefined) return this.#retry(nowMs, failure);
     if (this.#watchdog.isHung) return this.#logProblem(HUNG);
     if (pendingBytes === 0) this.#flushAtMs = Number.POSITIVE_INFINITY;
@@ -244,9 +224,9 @@ export class NodeDisk implements FlushPort {
 
   #checkRoom(): void {
     const { roomBytes } = this.#disk.space;
-    const isFull = this.#isFull ? roomBytes < HEADROOM_BYTES : roomBytes <= 0;
-    if (isFull === this.#isFull) return;
-    this.#isFull = isFull;
+    const isFull = this.isFull ? roomBytes < HEADROOM_BYTES : roomBytes <= 0;
+    if (isFull === this.isFull) return;
+    this.isFull = isFull;
     if (isFull)
       this.#log.error('the data directory is full, so this node stores no more: delete keys or enlarge its volume');
     else this.#log.info('the data directory has room again', { roomBytes });
@@ -265,7 +245,7 @@ export class NodeDisk implements FlushPort {
 
   #flushed(failure: DiskFailure | undefined): void {
     if (failure !== undefined) return this.#logProblem(failure);
-    this.#lastFlushWallMs = this.#wallMs();
+    this.lastFlushWallMs = this.#wallMs();
     if (this.#loggedProblem === undefined || this.#disk.failure !== undefined) return;
     this.#loggedProblem = undefined;
     this.#log.info('the data directory accepts writes again');

@@ -6,26 +6,20 @@ import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { ClientAccount } from './client-account.ts';
 import type { ClientConnection } from './client-connection.ts';
 import { QueuedCommands } from './queued-commands.ts';
-import type { ReplyQueue } from './reply-queue.ts';
 import type { SessionEnvironment } from './session-environment.ts';
 import type { SessionKeys } from './session-keys.ts';
 import { SessionSubscriptions } from './session-subscriptions.ts';
-import type { SlotTransactions } from './slot-transactions.ts';
+import type { SessionParts, SlotTransactions } from './slot-transactions.ts';
 import { SplitTransaction } from './split-transaction.ts';
 import type { StrongSession } from './strong-session.ts';
 
 export const NO_ARGUMENTS: readonly Buffer[] = [];
 
-interface SessionParts {
-  readonly connection: ClientConnection;
-  readonly replies: ReplyQueue;
+interface HandlerParts extends SessionParts {
   readonly account: ClientAccount;
-  readonly keys: SessionKeys;
   readonly strong: StrongSession;
   readonly transactions: SlotTransactions;
   progressed(): void;
-  /** Called when the steps of `exec` have become known. */
-  continueExec(): void;
 }
 
 /** A session as the handlers of commands see it. */
@@ -38,9 +32,9 @@ export class HandlerContext implements CommandContext {
   /** The commands that an `EXEC` has left for the session to run, until all have replied. */
   exec: QueuedCommands | undefined;
   readonly #environment: SessionEnvironment;
-  readonly #parts: SessionParts;
+  readonly #parts: HandlerParts;
 
-  constructor(environment: SessionEnvironment, parts: SessionParts) {
+  constructor(environment: SessionEnvironment, parts: HandlerParts) {
     this.connection = parts.connection;
     this.keys = parts.keys;
     this.server = environment.server;

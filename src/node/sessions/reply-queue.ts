@@ -1,11 +1,11 @@
 import type { Clock } from '../../lib/ports/clock.ts';
 import { totalLength } from '../../lib/sum.ts';
-import { WorkingMemory } from '../../lib/working-memory.ts';
 import type { BlockPool } from '../../protocol/resp/block-pool.ts';
-import { type ErrorObserver, ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { ARGUMENT_BYTES } from '../../protocol/resp/request-cost.ts';
+import type { ClientCounters } from './client-counters.ts';
 import type { CommandLatency } from './command-latencies.ts';
-import { RequestMemory } from './request-memory.ts';
+import type { RequestMemory } from './request-memory.ts';
 
 const OK = Buffer.from('+OK\r\n');
 
@@ -24,7 +24,7 @@ export interface ReplyTimer {
   /** The current command. */
   readonly args: readonly Buffer[];
   readonly latency: CommandLatency | undefined;
-  readonly environment: { readonly clock: Clock; readonly counters: { readonly totalErrorReplies: number } };
+  readonly environment: { readonly clock: Clock; readonly counters: ClientCounters };
   answered(args: readonly Buffer[], latency: CommandLatency, ms: number, replyBytes: number): void;
   /** Called when the command throws. @returns the error for the client. */
   failed(args: readonly Buffer[], error: unknown): string;
@@ -41,7 +41,6 @@ export class PendingReply {
   callbacks: (() => void)[] | undefined;
   readonly protocol: 2 | 3;
   readonly isSuppressed: boolean;
-  /** Empty in a queue without a timer. */
   readonly calls: Call[];
   /** What its commands count towards `RequestMemory`. */
   inFlightBytes = 0;
@@ -81,8 +80,7 @@ export class ReplyQueue {
   /** An empty writer for the next body or tail. */
   #spare: ReplyWriter | undefined;
   readonly #sidePool: BlockPool;
-  readonly #errors: ErrorObserver | undefined;
-  readonly #timer: ReplyTimer | undefined;
+  readonly #timer: ReplyTimer;
   #first: PendingReply | undefined;
   #last: PendingReply | undefined;
   /** The one whose tail was written last, until that is sealed. */
@@ -99,18 +97,11 @@ export class ReplyQueue {
   #inFlightBytes = 0;
 
   /** @param sidePool memory for replies that cannot be sent yet. There may be many, and most are short. */
-  constructor(
-    pool: BlockPool,
-    sidePool = pool,
-    errors?: ErrorObserver,
-    timer?: ReplyTimer,
-    inFlight = new RequestMemory(new WorkingMemory()),
-  ) {
+  constructor(pool: BlockPool, sidePool: BlockPool, timer: ReplyTimer, inFlight: RequestMemory) {
     this.#inFlight = inFlight;
     this.#timer = timer;
     this.#sidePool = sidePool;
-    this.#errors = errors;
-    this.ready = new ReplyWriter(pool, errors);
+    this.ready = new ReplyWriter(pool, timer.environment.counters);
   }
 
   /** The number of pending replies, including filled ones queued after them. */
@@ -145,7 +136,7 @@ export class ReplyQueue {
 
   /** A writer for replies that cannot be sent yet. */
   sideWriter(): ReplyWriter {
-    const writer = this.#spare ?? new ReplyWriter(this.#sidePool, this.#errors);
+    const writer = this.#spare ?? new ReplyWriter(this.#sidePool, this.#timer.environment.counters);
     this.#spare = undefined;
     return writer;
   }
@@ -163,15 +154,11 @@ export class ReplyQueue {
    * @param isTimed false for a blocking command, whose wait is not latency.
    * @param bytes the size of the request; by default the length of the current command's arguments.
    */
-  defer(
-    isTimed = true,
-    bytes = totalLength(this.#timer?.args ?? []),
-    argumentCount = this.#timer?.args.length ?? 0,
-  ): PendingReply {
+  defer(isTimed = true, bytes = totalLength(this.#timer.args), argumentCount = this.#timer.args.length): PendingReply {
     const timer = this.#timer;
-    const calls = timer?.latency === undefined ? [] : [{ args: timer.args, latency: timer.latency }];
+    const calls = timer.latency === undefined ? [] : [{ args: timer.args, latency: timer.latency }];
     const pending = new PendingReply(this, this.protocol, this.suppressed > 0, calls);
-    if (isTimed) pending.sinceMs = timer?.environment.clock.monotonicMs();
+    if (isTimed) pending.sinceMs = timer.environment.clock.monotonicMs();
     this.deferral = isTimed ? 'timed' : 'untimed';
     this.#addBytes(pending, bytes, argumentCount);
     this.#length++;
@@ -184,7 +171,7 @@ export class ReplyQueue {
 
   /** Like `defer`, but the current command shares this pending reply. @returns false if it cannot. */
   deferWith(pending: PendingReply): boolean {
-    const { args, latency } = this.#timer!;
+    const { args, latency } = this.#timer;
     if (pending.protocol !== this.protocol) return false;
     if (!this.extend(pending, { args, latency: latency! }, Number.POSITIVE_INFINITY)) return false;
     this.deferral = 'timed';
@@ -243,16 +230,15 @@ export class ReplyQueue {
     const reply = body ?? (pending.isSuppressed ? this.#discard() : this.ready);
     reply.protocol = pending.protocol;
     const start = reply.byteLength;
-    const counters = timer?.environment.counters;
-    const errorsBefore = counters?.totalErrorReplies;
+    const counters = timer.environment.counters;
+    const errorsBefore = counters.totalErrorReplies;
     try {
       write(reply, value);
     } catch (error) {
-      if (timer === undefined) throw error;
       reply.truncate(start);
       reply.error(timer.failed(calls[0]!.args, error));
     }
-    if (counters?.totalErrorReplies !== errorsBefore) for (const { latency } of calls) latency.failedCalls++;
+    if (counters.totalErrorReplies !== errorsBefore) for (const { latency } of calls) latency.failedCalls++;
     const bytes = reply.byteLength - start;
     pending.body = this.#sealed(body);
     this.#filled(pending, bytes);
@@ -271,9 +257,9 @@ export class ReplyQueue {
     this.#addBytes(pending, -pending.inFlightBytes, -pending.argumentCount);
     this.#heldBytes += pending.body?.byteLength ?? 0;
     if (sinceMs !== undefined) {
-      const ms = this.#timer!.environment.clock.monotonicMs() - sinceMs;
+      const ms = this.#timer.environment.clock.monotonicMs() - sinceMs;
       const replyBytes = Math.floor(bytes / calls.length);
-      for (const { args, latency } of calls) this.#timer!.answered(args, latency, ms, replyBytes);
+      for (const { args, latency } of calls) this.#timer.answered(args, latency, ms, replyBytes);
     }
     this.#advance();
   }

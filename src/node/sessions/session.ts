@@ -54,9 +54,9 @@ export class Session {
    * whenever `resume` must be called.
    */
   constructor(environment: SessionEnvironment, socket: ClientSocket, onProgress: () => void) {
-    const { clock, pool, sidePool, counters, keyspaces, initial, server, workingMemory } = environment;
+    const { clock, pool, sidePool, keyspaces, initial, server, workingMemory } = environment;
     this.recorder = new CommandRecorder(environment, this);
-    const replies = new ReplyQueue(pool, sidePool, counters, this.recorder, environment.requestMemory);
+    const replies = new ReplyQueue(pool, sidePool, this.recorder, environment.requestMemory);
     const connection = new ClientConnection(socket, replies, keyspaces, initial, clock.monotonicMs());
     this.connection = connection;
     this.output = replies.ready;
@@ -69,8 +69,8 @@ export class Session {
     const continueExec = (): void => {
       if (!this.#isExecuting) this.#runExec();
     };
-    const parts = { connection, replies, keys: this.#keys, continueExec };
-    this.#transactions = new SlotTransactions(environment, { ...parts, recorder: this.recorder });
+    const parts = { connection, replies, keys: this.#keys, recorder: this.recorder, continueExec };
+    this.#transactions = new SlotTransactions(environment, parts);
     this.context = new HandlerContext(environment, {
       ...parts,
       account: this.account,

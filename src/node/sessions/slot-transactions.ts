@@ -29,7 +29,7 @@ const SOURCE_COMMANDS: Readonly<Record<string, Buffer>> = {
   evalsha_ro: Buffer.from('eval_ro'),
 };
 
-interface SessionParts {
+export interface SessionParts {
   readonly connection: ClientConnection;
   readonly replies: ReplyQueue;
   readonly keys: SessionKeys;

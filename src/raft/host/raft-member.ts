@@ -122,7 +122,7 @@ export abstract class RaftMember<Result> {
   }
 
   /** Bootstraps the group. All initial members start from the same snapshot. */
-  protected bootstrapWith(snapshot: GroupSnapshot): void {
+  bootstrapWith(snapshot: GroupSnapshot): void {
     assert(this.#raft === undefined, 'Cannot found a group: this node is a member of one');
     this.#raft = this.#begin(snapshot);
     if (snapshot.meta.configuration.voters.length === 1) this.#raft.campaign();

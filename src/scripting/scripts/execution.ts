@@ -180,7 +180,7 @@ export class Execution {
 
   /** The memory of the paused script, if any. */
   get memoryBytes(): number {
-    return this.#paused?.memoryBytes ?? 0;
+    return this.#paused?.machine.memoryBytes ?? 0;
   }
 
   /** The script that is paused. */
@@ -195,13 +195,13 @@ export class Execution {
 
   /** Whether to call `grant` before `resume`. That happens at the same pauses on all replicas. */
   get needsGrant(): boolean {
-    return this.pausedRun?.takesGrants === true && this.#paused!.stepsLeft <= this.#grantedDownTo;
+    return this.pausedRun?.takesGrants === true && this.#paused!.machine.stepsLeft <= this.#grantedDownTo;
   }
 
   /** Lets the paused script take this many more steps. 0 kills it, though a write command in progress is finished. */
   grant(steps: number): void {
     const runner = this.#paused!;
-    if (steps > 0) this.#grantedDownTo = runner.stepsLeft - steps;
+    if (steps > 0) this.#grantedDownTo = runner.machine.stepsLeft - steps;
     else this.#ran(runner, runner.kill());
   }
 
@@ -215,9 +215,11 @@ export class Execution {
   #resumeScript(runner: ScriptRunner): void {
     const { commandSlices } = this.#host;
     const allowed = Math.max(SHARE_BETWEEN_COMMANDS * this.#limit(), FORMER_LIMITS.request);
-    if (this.#version >= SINCE.limits && this.#stepsAtCommand - runner.stepsLeft > allowed) runner.exhaust();
+    if (this.#version >= SINCE.limits && this.#stepsAtCommand - runner.machine.stepsLeft > allowed)
+      runner.machine.exhaust();
     const steps = runner.resume();
-    if (steps === undefined && this.#host.commandSlices > commandSlices) this.#stepsAtCommand = runner.stepsLeft;
+    if (steps === undefined && this.#host.commandSlices > commandSlices)
+      this.#stepsAtCommand = runner.machine.stepsLeft;
     this.#ran(runner, steps);
   }
 
@@ -307,7 +309,7 @@ export class Execution {
   #ran(runner: ScriptRunner, steps: number | undefined): void {
     this.#paused = steps === undefined ? runner : undefined;
     if (steps === undefined) return;
-    const { compileSteps } = runner;
+    const { compileSteps } = runner.machine;
     const charge = this.#candidate && chargeOfRun(this.#candidate, this.#calls);
     if (charge !== undefined && isShort(compileSteps, steps - compileSteps, charge)) this.#end(steps, charge);
     else this.#end(steps - this.#freeSteps);

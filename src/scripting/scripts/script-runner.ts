@@ -46,7 +46,7 @@ export class ScriptRunner {
   readonly version: LogVersion;
   readonly #library = new RedisLibrary();
   readonly #json = new Json();
-  readonly #machine: LuaMachine;
+  readonly machine: LuaMachine;
   /** A buffered reply, which an error may still replace. */
   readonly #reply = new ReplyWriter(new BlockPool());
   /** The running script, and the destination of its reply. */
@@ -55,24 +55,24 @@ export class ScriptRunner {
 
   constructor(version: LogVersion, module: Uint8Array) {
     this.version = version;
-    this.#machine = new LuaMachine(module, (lua, push) => this.#setUp(lua, push));
+    this.machine = new LuaMachine(module, (lua, push) => this.#setUp(lua, push));
   }
 
   /** Compiles a script. @returns the steps used, and the error if it failed. */
   check({ sha, source }: ScriptSource, steps: number): ScriptOutcome {
-    return this.#machine.check({ id: sha, source }, steps);
+    return this.machine.check({ id: sha, source }, steps);
   }
 
   /** Gives the task a fresh Lua state, with the compiled script as the only value on the stack. */
   inspect({ sha, source }: ScriptSource, steps: number, task: (lua: Lua) => void): ScriptOutcome {
-    return this.#machine.run({ id: sha, source }, steps, task);
+    return this.machine.run({ id: sha, source }, steps, task);
   }
 
   /** Runs a library's code, which registers its functions. @param steps the step limit. */
   load(library: ScriptSource, steps: number, host: ScriptHost): LoadedLibrary {
     this.#library.begin(host);
     let functions: readonly LibraryFunction[] = [];
-    const ended = this.#machine.run(libraryChunk(library), steps, lua => {
+    const ended = this.machine.run(libraryChunk(library), steps, lua => {
       functions = functionsIn(lua);
     });
     return { ...ended, functions };
@@ -99,8 +99,8 @@ export class ScriptRunner {
     const chunk = call.function === undefined ? { id: call.sha, source: call.source } : libraryChunk(call);
     return this.#ended(
       this.version < SINCE.redisLua
-        ? this.#machine.run(chunk, steps, lua => this.#runWithoutPauses(lua, call))
-        : this.#machine.start(chunk, steps, {
+        ? this.machine.run(chunk, steps, lua => this.#runWithoutPauses(lua, call))
+        : this.machine.start(chunk, steps, {
             prepare: lua => {
               lua.maxBufferBytes = maxBufferBytes;
               return pushArguments(lua, call);
@@ -112,32 +112,12 @@ export class ScriptRunner {
 
   /** Resumes the paused script. @returns see `run`. */
   resume(): number | undefined {
-    return this.#ended(this.#machine.resume());
-  }
-
-  /** The steps that the paused script has left. */
-  get stepsLeft(): number {
-    return this.#machine.stepsLeft;
-  }
-
-  /** As `LuaMachine.memoryBytes`. */
-  get memoryBytes(): number {
-    return this.#machine.memoryBytes;
-  }
-
-  /** As `LuaMachine.compileSteps`. */
-  get compileSteps(): number {
-    return this.#machine.compileSteps;
-  }
-
-  /** Makes the paused script fail at the next `resume`, as at its step limit. */
-  exhaust(): void {
-    this.#machine.exhaust();
+    return this.#ended(this.machine.resume());
   }
 
   /** Ends the paused script with the error that Redis uses for functions too. @returns the steps used. */
   kill(): number {
-    return this.#ended(this.#machine.interrupt('Script killed by user with SCRIPT KILL...'))!;
+    return this.#ended(this.machine.interrupt('Script killed by user with SCRIPT KILL...'))!;
   }
 
   #ended(ended: ScriptOutcome | undefined): number | undefined {

@@ -1,9 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
-import { type PendingReply, ReplyQueue } from '../../../src/node/sessions/reply-queue.ts';
+import type { PendingReply, ReplyQueue } from '../../../src/node/sessions/reply-queue.ts';
 import { BlockPool } from '../../../src/protocol/resp/block-pool.ts';
 import type { ReplyWriter } from '../../../src/protocol/resp/reply-writer.ts';
 import { SLOW } from '../../support/long.ts';
+import { testReplyQueue } from './test-reply-queue.ts';
 
 /** The null shows the protocol of the reply: it is `_` in RESP3. */
 function writeReply(text: string) {
@@ -41,14 +42,14 @@ class ReferenceQueue {
 
 describe('The reply queue', () => {
   it('writes a reply that is known at once straight to the socket', () => {
-    const queue = new ReplyQueue(new BlockPool());
+    const queue = testReplyQueue();
     writeReply('a')(queue.current);
     expect(queue.current).toBe(queue.ready);
     expect([queue.length, taken(queue)]).toEqual([0, expected('a', 2)]);
   });
 
   it('holds back replies behind a pending one', () => {
-    const queue = new ReplyQueue(new BlockPool());
+    const queue = testReplyQueue();
     const pending = queue.defer();
     writeReply('second')(queue.current);
     expect([queue.length, taken(queue)]).toEqual([1, '']);
@@ -57,7 +58,7 @@ describe('The reply queue', () => {
   });
 
   it('writes each reply in the protocol of its command, even if the protocol has changed since', () => {
-    const queue = new ReplyQueue(new BlockPool());
+    const queue = testReplyQueue();
     const old = queue.defer();
     queue.protocol = 3;
     const young = queue.defer();
@@ -83,7 +84,7 @@ describe('The reply queue', () => {
     const steps = fc.array(fc.tuple(step, fc.nat(1000)), { maxLength: 1500, size: 'max' });
     fc.assert(
       fc.property(steps, list => {
-        const [queue, reference] = [new ReplyQueue(new BlockPool()), new ReferenceQueue()];
+        const [queue, reference] = [testReplyQueue(), new ReferenceQueue()];
         const open: { place: PendingReply; at: number; protocol: 2 | 3 }[] = [];
         const fillAt = (index: number) => {
           const [{ place, at, protocol }] = open.splice(index % open.length, 1) as [(typeof open)[number]];
@@ -111,7 +112,7 @@ describe('The reply queue', () => {
   it('holds no block for each short reply that waits for an earlier one', () => {
     const sidePool = new BlockPool();
     const acquire = vi.spyOn(sidePool, 'acquire');
-    const queue = new ReplyQueue(new BlockPool(), sidePool);
+    const queue = testReplyQueue(sidePool);
     const places = Array.from({ length: 100 }, (_, i) => {
       const place = queue.defer();
       queue.next();
@@ -125,7 +126,7 @@ describe('The reply queue', () => {
   });
 
   it('keeps the order when hundreds of replies become known one by one', () => {
-    const queue = new ReplyQueue(new BlockPool());
+    const queue = testReplyQueue();
     const places = Array.from({ length: 1000 }, () => queue.defer());
     let seen = '';
     for (const [i, place] of places.entries()) {

@@ -4,11 +4,10 @@ import { expect, it } from 'vitest';
 import type { StrongRequest } from '../../../src/keyspaces/strong-request.ts';
 import { WorkingMemory } from '../../../src/lib/working-memory.ts';
 import type { ClientConnection } from '../../../src/node/sessions/client-connection.ts';
-import { ReplyQueue } from '../../../src/node/sessions/reply-queue.ts';
 import { StrongSession } from '../../../src/node/sessions/strong-session.ts';
-import { BlockPool } from '../../../src/protocol/resp/block-pool.ts';
 import { FakeServer } from '../../commands/fake-server.ts';
 import { usersOfOneNode } from '../../commands/users-of-one-node.ts';
+import { testReplyQueue } from './test-reply-queue.ts';
 
 /** A session with a keyspace in which no key exists, and the requests that arrive there. */
 function sessionOnNothing() {
@@ -18,7 +17,7 @@ function sessionOnNothing() {
     const keys = request.commands[0]!.length - 1;
     request.complete(Buffer.from(`*${keys}\r\n${':0\r\n'.repeat(keys)}`));
   };
-  const replies = new ReplyQueue(new BlockPool());
+  const replies = testReplyQueue();
   const connection = {
     protocol: 2,
     db: 0,

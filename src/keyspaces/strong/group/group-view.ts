@@ -219,7 +219,7 @@ export class GroupView {
     return isShort && this.voterCount > 0 && !voters.includes(this.#host.self.name);
   }
 
-  describe(): ServerGroup {
+  describe(): Omit<ServerGroup, 'localReads'> {
     const { raft, id } = this.#group;
     const { members } = this.#voters.status;
     return {
@@ -229,7 +229,6 @@ export class GroupView {
       failedIndex: this.#group.applier.failedIndex,
       term: raft?.term ?? 0,
       logVersion: this.#group.versions.known,
-      localReads: this.#group.reads.localCount,
       ...(this.#hasVacancy && { hasVacancy: true }),
       commit: raft?.log.commit ?? 0,
       logBytes: raft?.log.bytes ?? 0,

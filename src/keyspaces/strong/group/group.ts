@@ -47,8 +47,6 @@ import { LogRetention } from './log-retention.ts';
 import { MemberKeys } from './member-keys.ts';
 import { type LimitPorts, MemberLimits } from './member-limits.ts';
 import { MemberSpace, type SpacePorts } from './member-space.ts';
-import type { ReadPorts } from './reads.ts';
-import { Reads } from './reads.ts';
 import { MAX_ENTRY_BYTES, MAX_UNCOMMITTED_BYTES } from './request-size.ts';
 import { fitsVersion, VersionNegotiation, type VersionPorts } from './version-negotiation.ts';
 
@@ -69,7 +67,7 @@ const LIMITS: Partial<RaftLimits> = {
 /** A follower that catches up accepts no more while it has this much to apply. */
 const MAX_UNAPPLIED_BYTES = 16 << 20;
 
-export interface GroupPorts extends MemberPorts, ApplierPorts, VersionPorts, LimitPorts, SpacePorts, ReadPorts {
+export interface GroupPorts extends MemberPorts, ApplierPorts, VersionPorts, LimitPorts, SpacePorts {
   readonly clock: ClockGuard;
   /** The keyspace's memory limit on this node in bytes; 0 means unlimited. */
   limitBytes(): number;
@@ -92,7 +90,6 @@ export interface GroupPorts extends MemberPorts, ApplierPorts, VersionPorts, Lim
  *     Applier          applies committed entries, in time slices
  *     MemberKeys       the state machine, its disk and its snapshots
  *     MemberSpace      what the disk can take
- *     Reads            reads that need no entry
  *     EntryGaps        work that waits until no entry is being applied
  *     LogCompaction    when to drop entries from memory
  *     LogRetention     which of them other members still need
@@ -100,7 +97,7 @@ export interface GroupPorts extends MemberPorts, ApplierPorts, VersionPorts, Lim
  */
 export class Group extends RaftMember<BatchResult> {
   protected readonly replicatesInParallel = true;
-  readonly reads: Reads;
+  readonly actor: string;
   readonly gaps: EntryGaps;
   readonly applier: Applier;
   readonly keys: MemberKeys;
@@ -115,7 +112,6 @@ export class Group extends RaftMember<BatchResult> {
   declare lastApplied: number;
   /** The last index that was in the log when this process started. */
   lastRestored = 0;
-  readonly #actor: string;
   readonly #ports: GroupPorts;
   readonly #compaction: LogCompaction;
   /** The proposals that wait for a census, or are being encoded in time slices. */
@@ -125,29 +121,18 @@ export class Group extends RaftMember<BatchResult> {
 
   constructor(actor: string, ports: GroupPorts, logLimits = DEFAULT_LOG_LIMITS) {
     super(actor, ports, { ...LIMITS, heartbeatTicks: ports.heartbeatTicks });
-    this.#actor = actor;
-    const keys = new MemberKeys(ports.makeMachine);
-    this.keys = keys;
+    this.actor = actor;
+    this.keys = new MemberKeys(ports.makeMachine);
     this.#ports = ports;
     this.versions = new VersionNegotiation(this, ports);
     this.memberLimits = new MemberLimits(ports);
-    this.space = new MemberSpace(ports, () => keys.usedBytes + keys.incomingBytes);
+    this.space = new MemberSpace(ports, () => this.keys.usedBytes + this.keys.incomingBytes);
     this.clock = new LogClock(ports.clock.majority);
-    const applier = new Applier(this, ports);
-    this.applier = applier;
-    this.gaps = new EntryGaps(applier);
-    this.retention = new LogRetention(this, keys, logLimits);
-    this.#compaction = new LogCompaction(this, keys, logLimits);
-    this.reads = new Reads(this, applier, ports);
-    this.lifeCycle = new LifeCycle(this, keys, applier, {
-      actor,
-      end: nextId => {
-        this.retention.clear();
-        this.end(nextId);
-      },
-      loadSnapshot: () => this.loadSnapshot(),
-      bootstrapWith: snapshot => this.bootstrapWith(snapshot),
-    });
+    this.applier = new Applier(this, ports);
+    this.gaps = new EntryGaps(this.applier);
+    this.retention = new LogRetention(this, logLimits);
+    this.#compaction = new LogCompaction(this, logLimits);
+    this.lifeCycle = new LifeCycle(this);
   }
 
   // Start
@@ -170,6 +155,11 @@ export class Group extends RaftMember<BatchResult> {
     this.bootstrapWith(snapshotAt(bootstrapSnapshot(new Configuration(voters))));
   }
 
+  override end(nextId: MemberId): void {
+    this.retention.clear();
+    super.end(nextId);
+  }
+
   protected starting({ entries }: StoredGroup, isNew: boolean): Omit<RaftPorts, 'random'> {
     assert(!this.lifeCycle.isSettingAside, 'Cannot start a member: the last one is still being set aside');
     if (isNew) {
@@ -190,7 +180,7 @@ export class Group extends RaftMember<BatchResult> {
       });
     const lease = new Lease(this.#ports.clock, this.#ports.usesLeases);
     // This process has bootstrapped the group again, and a survivor of the previous generation may still hold a lease.
-    if (lease.isEnabled && this.lifeCycle.generation.by === this.#actor) lease.promise();
+    if (lease.isEnabled && this.lifeCycle.generation.by === this.actor) lease.promise();
     this.#lease = lease;
     return {
       snapshots: this.keys.outgoing,
@@ -465,7 +455,7 @@ export class Group extends RaftMember<BatchResult> {
     disk.putState(0, this.machine.replica, this.lifeCycle.generation);
   }
 
-  protected loadSnapshot(): void {
+  loadSnapshot(): void {
     if (!this.keys.hasReceived) return;
     this.lastApplied = this.keys.loadSnapshot();
     this.clock.observeSnapshot(this.#appliedTime);

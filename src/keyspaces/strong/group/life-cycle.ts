@@ -1,7 +1,6 @@
 import { assert } from '../../../lib/assert.ts';
 import { Configuration, type MemberId } from '../../../raft/configuration.ts';
 import type { Entry } from '../../../raft/entry.ts';
-import type { GroupSnapshot } from '../../../raft/host/group-log.ts';
 import type { RaftMember } from '../../../raft/host/raft-member.ts';
 import { BOOTSTRAP_TERM } from '../../../raft/snapshot.ts';
 import type { GroupStatus } from '../messages.ts';
@@ -12,18 +11,17 @@ import { snapshotAt } from './log-compaction.ts';
 import type { MemberKeys } from './member-keys.ts';
 import type { VersionNegotiation } from './version-negotiation.ts';
 
-interface EndingMember extends Pick<RaftMember<BatchResult>, 'raft' | 'id' | 'failProposals' | 'failReads'> {
+interface EndingMember
+  extends Pick<RaftMember<BatchResult>, 'raft' | 'id' | 'failProposals' | 'failReads' | 'bootstrapWith'> {
   lastApplied: number;
+  readonly actor: string;
   readonly leads: boolean;
   readonly hasDiscardedKeys: boolean;
+  readonly keys: MemberKeys;
+  readonly applier: Applier;
   readonly versions: VersionNegotiation;
-}
-
-interface LifeCyclePorts {
-  readonly actor: string;
   loadSnapshot(): void;
   end(nextId: MemberId): void;
-  bootstrapWith(snapshot: GroupSnapshot): void;
 }
 
 interface NextGeneration {
@@ -42,19 +40,15 @@ export class LifeCycle {
   generation = FIRST_GENERATION;
   readonly #member: EndingMember;
   readonly #keys: MemberKeys;
-  readonly #applier: Applier;
-  readonly #ports: LifeCyclePorts;
   /** The generation that `rebootstrap` is about to start. */
   #nextGeneration: NextGeneration | undefined;
   #isSettingAside = false;
   /** How many member ids this process has retired. */
   #endedMembers = 0;
 
-  constructor(member: EndingMember, keys: MemberKeys, applier: Applier, ports: LifeCyclePorts) {
+  constructor(member: EndingMember) {
     this.#member = member;
-    this.#keys = keys;
-    this.#applier = applier;
-    this.#ports = ports;
+    this.#keys = member.keys;
   }
 
   /** Whether this node still has the former member's keys. A new member would overwrite them. */
@@ -76,7 +70,7 @@ export class LifeCycle {
     const isRemoved = isSettled && !members.some(({ id }) => id === self);
     if (raft === undefined || !isRemoved || term < raft.term || leads) return;
     // Finishing a long entry at once would block the node. The leader sends the list again.
-    if (!this.#applier.isAdvancing) this.dropMember();
+    if (!this.#member.applier.isAdvancing) this.dropMember();
   }
 
   /**
@@ -126,7 +120,7 @@ export class LifeCycle {
    */
   rebootstrap(number: number, prepare: () => void): void {
     assert(number > this.generation.number, `Cannot bootstrap generation ${number}: it is not the latest`);
-    this.#nextGeneration = { generation: { number, by: this.#ports.actor }, prepare };
+    this.#nextGeneration = { generation: { number, by: this.#member.actor }, prepare };
     this.#endAfterWholeLog();
   }
 
@@ -141,7 +135,7 @@ export class LifeCycle {
     const last = log?.last ?? 0;
     const isInMemory = !this.#member.hasDiscardedKeys || this.#keys.hasReceived;
     this.#isSettingAside = true;
-    this.#ports.loadSnapshot();
+    this.#member.loadSnapshot();
     this.#endMember();
     const rest = (): readonly Entry[] => {
       const next = this.#member.lastApplied + 1;
@@ -154,7 +148,7 @@ export class LifeCycle {
       if (isInMemory) this.#keys.disk?.putState(last, this.#keys.machine.replica, generation);
       this.setStoredMemberAside();
     };
-    this.#applier.recover(log, rest, done);
+    this.#member.applier.recover(log, rest, done);
   }
 
   #beginGeneration({ generation, prepare }: NextGeneration, index: number): void {
@@ -168,14 +162,14 @@ export class LifeCycle {
     replica.raiseVersion(this.#member.versions.known);
     shard.recover();
     prepare();
-    this.#ports.bootstrapWith(
+    this.#member.bootstrapWith(
       snapshotAt({ index, term: BOOTSTRAP_TERM, configuration: new Configuration([this.#member.id]) }),
     );
   }
 
   /** Ends the entries in progress before the keys are replaced. If a script cannot end, they are discarded now. */
   finishApplying(): void {
-    if (this.#applier.finish()) return;
+    if (this.#member.applier.finish()) return;
     this.#keys.disk?.discardChanges();
     this.#keys.discard();
     this.#member.lastApplied = 0;
@@ -186,6 +180,6 @@ export class LifeCycle {
   /** Retires this member. The node's next member has a new id. */
   #endMember(): void {
     this.#keys.abandonSnapshot();
-    this.#ports.end(`${this.#ports.actor}~${++this.#endedMembers}`);
+    this.#member.end(`${this.#member.actor}~${++this.#endedMembers}`);
   }
 }

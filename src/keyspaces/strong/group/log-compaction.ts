@@ -8,6 +8,7 @@ import type { LogRetention } from './log-retention.ts';
 import type { MemberKeys } from './member-keys.ts';
 
 interface CompactingMember extends Pick<RaftMember<BatchResult>, 'raft' | 'id' | 'isApplying'> {
+  readonly keys: MemberKeys;
   readonly retention: LogRetention;
   readonly lastApplied: number;
 }
@@ -15,14 +16,12 @@ interface CompactingMember extends Pick<RaftMember<BatchResult>, 'raft' | 'id' |
 /** Decides when a member drops log entries from memory. */
 export class LogCompaction {
   readonly #member: CompactingMember;
-  readonly #keys: MemberKeys;
   readonly #limits: LogLimits;
   /** The next compaction drops the entries up to this index, although the log is not long. */
   trimUpTo = 0;
 
-  constructor(member: CompactingMember, keys: MemberKeys, limits: LogLimits) {
+  constructor(member: CompactingMember, limits: LogLimits) {
     this.#member = member;
-    this.#keys = keys;
     this.#limits = limits;
   }
 
@@ -59,9 +58,9 @@ export class LogCompaction {
     const { log } = raft;
     const isDue = isCompactionDue(this.#limits, log);
     if (this.#member.isApplying) return this.#takeReserved(raft);
-    if (!isDue && !this.#keys.outgoing.isSnapshotNeeded) return this.trimUpTo > 0 ? this.#trim(raft) : undefined;
+    if (!isDue && !this.#member.keys.outgoing.isSnapshotNeeded) return this.trimUpTo > 0 ? this.#trim(raft) : undefined;
     const meta = raft.snapshotMeta();
-    this.#keys.outgoing.begin(meta.index);
+    this.#member.keys.outgoing.begin(meta.index);
     if (meta.index === log.snapshot.index) return undefined;
     // By count alone, many short entries would keep a few large ones in memory.
     const half = Math.min(Math.floor((log.applied - log.first + 1) / 2), log.countLatest(log.bytes / 2));
@@ -77,13 +76,15 @@ export class LogCompaction {
     const { first, snapshot, configurations, commit } = raft.log;
     const lagging = configurations.at(commit).voters.filter(id => id !== self && appliedBy(id) < first - 1);
     if (lagging.length === 0) return undefined;
-    return () => this.#keys.outgoing.reserve(this.#member.lastApplied, lagging, snapshot.index);
+    return () => this.#member.keys.outgoing.reserve(this.#member.lastApplied, lagging, snapshot.index);
   }
 
   /** Starts the snapshots that were reserved before the entries in progress. No entry is dropped. */
   #takeReserved(raft: RaftView): Compaction | undefined {
     const { snapshot, first } = raft.log;
-    const index = this.#keys.outgoing.isSnapshotNeeded ? this.#keys.outgoing.beginReserved(snapshot.index) : undefined;
+    const index = this.#member.keys.outgoing.isSnapshotNeeded
+      ? this.#member.keys.outgoing.beginReserved(snapshot.index)
+      : undefined;
     if (index === undefined || index === snapshot.index) return undefined;
     return { snapshot: snapshotAt(raft.snapshotMeta(index)), retained: index - first + 1 };
   }

@@ -5,6 +5,7 @@ import type { MemberKeys } from './member-keys.ts';
 
 interface RetainingMember {
   readonly raft: RaftView | undefined;
+  readonly keys: MemberKeys;
 }
 
 /** An index after which there are no entries. */
@@ -23,12 +24,10 @@ export class LogRetention {
   /** Undefined without a disk. */
   spilled: SpilledLog | undefined;
   readonly #member: RetainingMember;
-  readonly #keys: MemberKeys;
   readonly #limits: LogLimits;
 
-  constructor(member: RetainingMember, keys: MemberKeys, limits: LogLimits) {
+  constructor(member: RetainingMember, limits: LogLimits) {
     this.#member = member;
-    this.#keys = keys;
     this.#limits = limits;
   }
 
@@ -42,7 +41,7 @@ export class LogRetention {
     if (this.#prefersDisk) return NONE;
     const needed = this.#member.raft?.neededEntries ?? [];
     const kept = needed.filter(({ after, mayFollowSnapshot }) => mayFollowSnapshot && after + 1 >= this.first);
-    return Math.min(this.#keys.outgoing.retainAfterIndex, ...kept.map(({ after }) => after));
+    return Math.min(this.#member.keys.outgoing.retainAfterIndex, ...kept.map(({ after }) => after));
   }
 
   get maxMemoryBytes(): number {
@@ -55,7 +54,7 @@ export class LogRetention {
    * flight.
    */
   get outgrowsSnapshots(): boolean {
-    const { outgoing } = this.#keys;
+    const { outgoing } = this.#member.keys;
     const [{ progress }, { raft }] = [outgoing, this.#member];
     if (progress === undefined || raft === undefined) return false;
     const share = this.#prefersDisk
@@ -93,7 +92,7 @@ export class LogRetention {
     // Beyond the size of the dataset, a snapshot is cheaper.
     const maxBytes = Math.min(this.#datasetBytes, spilled.capacityBytes);
     return Math.min(
-      ...this.#keys.outgoing.positions.map(index => within(this.#maxDiskBytes, index)),
+      ...this.#member.keys.outgoing.positions.map(index => within(this.#maxDiskBytes, index)),
       ...raft.neededEntries.map(({ after, mayFollowSnapshot }) =>
         within(mayFollowSnapshot ? this.#maxDiskBytes : maxBytes, after),
       ),
@@ -110,6 +109,6 @@ export class LogRetention {
   }
 
   get #datasetBytes(): number {
-    return this.#keys.machine.databases.usedBytes;
+    return this.#member.keys.machine.databases.usedBytes;
   }
 }

@@ -5,11 +5,15 @@ import type { SpaceAccount } from '../../../lib/ports/space-account.ts';
 
 /** The keys of a disk that begin with a prefix, as a disk of their own. Batches and flushes are shared. */
 export class PrefixedDisk implements TableDisk {
+  readonly scratch: ScratchSpace;
+  readonly lost: string | undefined;
   readonly #disk: TableDisk;
   readonly #prefix: Buffer;
-  readonly #scratch = new ByteWriter(256);
+  readonly #key = new ByteWriter(256);
 
   constructor(disk: TableDisk, prefix: Buffer) {
+    this.scratch = disk.scratch;
+    this.lost = disk.lost;
     this.#disk = disk;
     this.#prefix = prefix;
   }
@@ -24,14 +28,6 @@ export class PrefixedDisk implements TableDisk {
 
   get space(): SpaceAccount {
     return this.#disk.space;
-  }
-
-  get scratch(): ScratchSpace {
-    return this.#disk.scratch;
-  }
-
-  get lost(): string | undefined {
-    return this.#disk.lost;
   }
 
   put(key: Uint8Array, value: Uint8Array, tail?: Uint8Array): void {
@@ -74,10 +70,10 @@ export class PrefixedDisk implements TableDisk {
 
   /** Valid until the next call. */
   #prefixedView(key: Uint8Array): Buffer {
-    this.#scratch.reset();
-    this.#scratch.raw(this.#prefix);
-    this.#scratch.raw(key);
-    return this.#scratch.view();
+    this.#key.reset();
+    this.#key.raw(this.#prefix);
+    this.#key.raw(key);
+    return this.#key.view();
   }
 
   #prefixed(key: Uint8Array): Buffer {

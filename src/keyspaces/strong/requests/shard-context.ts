@@ -4,6 +4,7 @@ import type { KeyspacePolicy } from '../../policy.ts';
 import type { Evictor } from '../group/evictor.ts';
 import type { Group } from '../group/group.ts';
 import type { GroupView } from '../group/group-view.ts';
+import type { Reads } from '../group/reads.ts';
 import type { Voters } from '../group/voters.ts';
 import type { StrongMessage } from '../messages.ts';
 import type { DiskAdmission } from './disk-admission.ts';
@@ -13,6 +14,7 @@ export interface ShardContext {
   readonly policy: KeyspacePolicy;
   readonly host: EngineHost & ScriptingHost;
   readonly group: Group;
+  readonly reads: Reads;
   readonly voters: Voters;
   readonly view: GroupView;
   readonly eviction: Evictor;

@@ -93,7 +93,7 @@ export class VoterRouter {
   }
 
   read(requests: readonly Request[], done: BatchDone): void {
-    const { reads } = this.#group;
+    const { reads } = this.#shard;
     if (reads.isCurrentWithoutDisk) reads.readWithoutDisk(requests, done);
     else if (this.canRunHere) reads.read(requests, done);
     else this.remote.run(true, requests, done);
@@ -101,14 +101,14 @@ export class VoterRouter {
 
   /** @param keepAlive as in `QueuedSearch`. */
   search(request: Request, done: BatchDone, keepAlive: () => boolean): void {
-    const { reads } = this.#group;
+    const { reads } = this.#shard;
     if (this.canRunHere || reads.isCurrentWithoutDisk) reads.search(request, done, keepAlive);
     else this.remote.run(true, [request], done, keepAlive);
   }
 
   /** Always on the local voter. A reply may be `NEEDS_LEADER`. */
   readStale(requests: readonly Request[], done: BatchDone): void {
-    this.#group.reads.readStale(requests, done);
+    this.#shard.reads.readStale(requests, done);
   }
 
   /** The write has timed out. Cancels it if that is still possible. */
@@ -185,8 +185,8 @@ export class VoterRouter {
     if (!isRead) return this.#writeThrottled(requests, done);
     const isSearch = requests.length === 1 && isShardSearch(requests[0]!);
     if (isSearch && this.queuesSearches && shard.host.supports(from, 'commands-6'))
-      this.#group.reads.search(requests[0]!, done, () => shard.send(from, { type: 'running', id }) || from.linked);
-    else this.#group.reads.read(requests, done);
+      shard.reads.search(requests[0]!, done, () => shard.send(from, { type: 'running', id }) || from.linked);
+    else shard.reads.read(requests, done);
   }
 
   membersChanged(): void {

@@ -68,11 +68,11 @@ describe('An idle shard', () => {
 
   it('lets its lease expire, and keeps the next one while clients read', SLOW, () => {
     const { nodes, on, leader } = quiescent({ reads: 'local' });
-    const before = on(leader).group.reads.localCount;
+    const before = on(leader).reads.localCount;
     for (let i = 0; i < 6; i++) {
       nodes.advance(1_000);
       nodes.client(leader, `GET ${MOVES}`);
-      expect(on(leader).group.reads.localCount - before).toBe(i);
+      expect(on(leader).reads.localCount - before).toBe(i);
     }
   });
 });

@@ -228,13 +228,13 @@ describe('A sharded keyspace', () => {
     const nodes = new ShardedNodes({ shards: 2 }, 1);
     const client = nodes.client('n1', `SETRANGE ${STAYS} 4000000 x`);
     const [fast, slow] = nodes.keyspaceOf('n1').shards.all;
-    vi.spyOn(slow!.group.reads, 'read').mockImplementation((_, done) => done({ status: 'not-applied' }));
-    const before = fast!.group.reads.localCount;
+    vi.spyOn(slow!.reads, 'read').mockImplementation((_, done) => done({ status: 'not-applied' }));
+    const before = fast!.reads.localCount;
     for (let i = 0; i < 40; i++) {
       client.send(`MGET ${STAYS} ${MOVES}`);
       nodes.advance(20);
     }
-    expect(fast!.group.reads.localCount - before).toBe(9);
+    expect(fast!.reads.localCount - before).toBe(9);
   });
 
   it('keeps no more log than one shard would', SLOW, () => {
