@@ -6,6 +6,7 @@ import type { LeaderContext } from './leader-context.ts';
 import { LeaseGrants } from './lease-grants.ts';
 import type { MessageOf } from './messages.ts';
 import { refusalBySize } from './options.ts';
+import type { ConfirmedRead } from './pending-reads.ts';
 import { ReadIndex, type ReadRequest } from './read-index.ts';
 import type { ProposalRefusal, Refusal } from './refusal.ts';
 import { Replication } from './replication.ts';
@@ -16,13 +17,7 @@ interface Transfer {
   ticks: number | undefined;
 }
 
-/** The read index for this member's own reads up to `number`. */
-interface OwnRead {
-  readonly number: number;
-  readonly index: number;
-}
-
-const NO_READS: readonly OwnRead[] = [];
+const NO_READS: readonly ConfirmedRead[] = [];
 const NO_HOLDERS: readonly MemberId[] = [];
 
 /** The state that only a leader has. It is created at the election and dropped when the leader steps down. */
@@ -184,11 +179,11 @@ export class Leader {
    *
    * @returns the read indexes for this member's own reads.
    */
-  answerReads(): readonly OwnRead[] {
+  answerReads(): readonly ConfirmedRead[] {
     if (this.#reads.isEmpty) return NO_READS;
     const { log, lease } = this.#context;
     const { latest } = log.configurations;
-    const own: OwnRead[] = [];
+    const own: ConfirmedRead[] = [];
     for (const { index, requests } of this.#reads.takeConfirmed(latest)) this.#answer(requests, index, own);
     if (this.#reads.hasWaiting && this.hasCommittedOwnTerm) {
       const hasLease = this.#grants !== undefined && lease!.remainingMs > 0;
@@ -197,7 +192,7 @@ export class Leader {
     return own;
   }
 
-  #answer(requests: readonly ReadRequest[], index: number, own: OwnRead[]): void {
+  #answer(requests: readonly ReadRequest[], index: number, own: ConfirmedRead[]): void {
     const { id, send } = this.#context;
     for (const { member, origin, number } of requests) {
       if (member === id) own.push({ number, index });

@@ -1,4 +1,5 @@
-interface ConfirmedRead {
+/** The read index for this member's own reads up to `number`. */
+export interface ConfirmedRead {
   readonly number: number;
   readonly index: number;
 }

@@ -47,7 +47,16 @@ export interface Compaction {
 /** The Raft core, read-only. */
 export type RaftView = Pick<
   Raft,
-  'id' | 'term' | 'vote' | 'role' | 'log' | 'transferTarget' | 'matchOf' | 'neededEntries' | 'snapshotMeta'
+  | 'id'
+  | 'term'
+  | 'vote'
+  | 'role'
+  | 'log'
+  | 'transferTarget'
+  | 'matchOf'
+  | 'neededEntries'
+  | 'snapshotMeta'
+  | 'localReadIndex'
 >;
 
 /**
@@ -236,11 +245,6 @@ export abstract class RaftMember<Result> {
    */
   whenUpToDate(done: (isUpToDate: boolean) => void): void {
     if (!this.#submit(this.#raft?.read(), this.#reads, done)) done(false);
-  }
-
-  /** As `Raft.localReadIndex`. */
-  localReadIndex(): number | undefined {
-    return this.#raft?.localReadIndex();
   }
 
   #submit<T>(submitted: Submission | undefined, waiting: Map<number, T>, done: T): boolean {

@@ -76,9 +76,9 @@ export interface ScriptRun {
 export class Execution {
   readonly #executor: Executor;
   readonly #lua: Uint8Array;
-  readonly #calls: CommandCalls;
+  readonly calls: CommandCalls;
   readonly #fastTier: FastTier | undefined;
-  /** That of the current script: `#calls`, or what the fast tier has put before it. */
+  /** That of the current script: `calls`, or what the fast tier has put before it. */
   #host: ScriptHost;
   #version: LogVersion = NEWEST_VERSION;
   #limits = LIMITS;
@@ -104,9 +104,9 @@ export class Execution {
   constructor(ports: ScriptPorts) {
     this.#executor = ports.executor;
     this.#lua = ports.lua;
-    this.#calls = new CommandCalls(ports);
+    this.calls = new CommandCalls(ports);
     this.#fastTier = ports.scriptCompiler;
-    this.#host = this.#calls;
+    this.#host = this.calls;
   }
 
   /** Call this before each batch of requests. @param version determines the Lua libraries and step limits. */
@@ -126,26 +126,17 @@ export class Execution {
     this.#needsEntry = true;
   }
 
-  published(bytes: number): void {
-    this.#calls.published(bytes);
-  }
-
   /** Call this before each request that may run a script. */
   begin(mode: RequestMode): void {
     this.#mode = mode;
     this.#steps = this.#limit();
     this.#shortRunSteps = 0;
-    this.#calls.wasRefusedMemory = false;
+    this.calls.wasRefusedMemory = false;
   }
 
   /** The request has written, so the rest of it may use memory above the limit. */
   ignoreMemoryLimit(): void {
     this.#mode = { ...this.#mode, isOutOfMemory: false };
-  }
-
-  /** Whether the last script was denied a command, or did not start, for lack of memory. */
-  get wasRefusedMemory(): boolean {
-    return this.#calls.wasRefusedMemory;
   }
 
   #limit(): number {
@@ -175,7 +166,7 @@ export class Execution {
 
   /** Whether a script is paused until `resume`. The dataset must not change meanwhile. */
   get isPaused(): boolean {
-    return this.#paused !== undefined || this.#calls.mustProceed;
+    return this.#paused !== undefined || this.calls.mustProceed;
   }
 
   /** The memory of the paused script, if any. */
@@ -186,11 +177,6 @@ export class Execution {
   /** The script that is paused. */
   get pausedRun(): ScriptRun | undefined {
     return this.#paused && this.#run;
-  }
-
-  /** Whether the paused script has called a write command. */
-  get hasWritten(): boolean {
-    return this.#calls.hasWritten;
   }
 
   /** Whether to call `grant` before `resume`. That happens at the same pauses on all replicas. */
@@ -208,7 +194,7 @@ export class Execution {
   resume(): void {
     const runner = this.#paused;
     if (runner !== undefined) return this.#resumeScript(runner);
-    this.#calls.proceed();
+    this.calls.proceed();
     this.#endCalls();
   }
 
@@ -227,14 +213,14 @@ export class Execution {
   abandon(): void {
     this.#paused = undefined;
     this.#candidate = undefined;
-    this.#host = this.#calls;
-    this.#calls.end();
+    this.#host = this.calls;
+    this.calls.end();
   }
 
   #endCalls(): void {
-    if (this.#calls.mustProceed) return;
+    if (this.calls.mustProceed) return;
     this.#executor.abandon();
-    this.#calls.end();
+    this.calls.end();
   }
 
   /** Compiles a script. @returns the error if it failed. */
@@ -246,7 +232,7 @@ export class Execution {
 
   /** Runs a library's code, which registers its functions. */
   load(library: ScriptSource): LoadedLibrary {
-    const host = this.#calls.begin({ ...LOG_ONLY, version: this.#version, isReplying: this.#mode.isReplying });
+    const host = this.calls.begin({ ...LOG_ONLY, version: this.#version, isReplying: this.#mode.isReplying });
     const loaded = withRunner(this.#version, this.#lua, runner =>
       runner.load(library, Math.min(this.#steps, MAX_STEPS_TO_LOAD), host),
     );
@@ -263,9 +249,9 @@ export class Execution {
   run(call: ScriptCall, flags: ScriptFlags, isReadOnly: boolean, stepsToLoad = 0): void {
     const { reply } = this.#executor.keys;
     const error = this.#refusalOf(flags, isReadOnly);
-    this.#calls.wasRefusedMemory = error === NEEDS_ALLOW_OOM;
+    this.calls.wasRefusedMemory = error === NEEDS_ALLOW_OOM;
     if (error !== undefined) return reply.error(error);
-    const host = this.#calls.begin({
+    const host = this.calls.begin({
       version: this.#version,
       mayWrite: !isReadOnly && !flags.has('no-writes'),
       mayGrow: !this.#isOutOfMemory() || flags.has('allow-oom'),
@@ -302,7 +288,7 @@ export class Execution {
     const { totalBytes } = this.#executor.keys.dataset.shared.context.workingLimits ?? NO_WORKING_LIMITS;
     const bytes = Math.max(BUFFER_SHARE * totalBytes, MIN_BUFFER_BYTES);
     if (bytes >= MAX_BUFFER_BYTES) return MAX_BUFFER_BYTES;
-    return Math.min(bytes + Math.max(0, -this.#calls.grownBytes()), MAX_BUFFER_BYTES);
+    return Math.min(bytes + Math.max(0, -this.calls.grownBytes()), MAX_BUFFER_BYTES);
   };
 
   /** @param steps the steps that the script has used; undefined if it has paused. */
@@ -310,7 +296,7 @@ export class Execution {
     this.#paused = steps === undefined ? runner : undefined;
     if (steps === undefined) return;
     const { compileSteps } = runner.machine;
-    const charge = this.#candidate && chargeOfRun(this.#candidate, this.#calls);
+    const charge = this.#candidate && chargeOfRun(this.#candidate, this.calls);
     if (charge !== undefined && isShort(compileSteps, steps - compileSteps, charge)) this.#end(steps, charge);
     else this.#end(steps - this.#freeSteps);
     releaseRunner(runner);
@@ -319,7 +305,7 @@ export class Execution {
   /** @param charge only for a short run, whose `steps` may differ between replicas. */
   #end(steps: number, charge?: number): void {
     this.#endCalls();
-    this.#host = this.#calls;
+    this.#host = this.calls;
     this.#candidate = undefined;
     if (charge !== undefined && !this.isLocal) {
       this.#shortRunSteps += charge;

@@ -139,7 +139,7 @@ export class Applier {
       ...run,
       index: grants.point.index,
       ms: this.#ports.clock.monotonicMs() - sinceMs,
-      hasWritten: this.#member.keys.machine.script.hasWritten,
+      hasWritten: this.#member.keys.machine.script.calls.hasWritten,
       awaited: this.waitsForGrant ? grants.point : undefined,
     };
   }

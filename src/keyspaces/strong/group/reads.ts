@@ -41,7 +41,7 @@ export class Reads {
 
   /** The least log time for reads that need no message; undefined if they do need one. */
   #timeOfLocalRead(requests: readonly Request[]): number | undefined {
-    const index = this.#group.localReadIndex();
+    const index = this.#group.raft?.localReadIndex();
     if (index === undefined || !this.#hasReadableKeys) return undefined;
     const { machine, raft, lastApplied } = this.#group;
     const { time } = machine.databases.shared.context;

@@ -1,7 +1,6 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { busyError, type KillTarget, NOT_BUSY } from '../../../commands/server-interfaces/keyspaces.ts';
 import type { RunningScript } from '../group/applier.ts';
-import type { Group } from '../group/group.ts';
 import type { KillRequest } from '../messages.ts';
 import type { ShardContext } from '../requests/shard-context.ts';
 import { grantRequest } from './grants.ts';
@@ -22,30 +21,28 @@ interface Kill extends KillRequest {
  * until the script has ended, or has run for `busy-reply-threshold`. So it never hits a script of ordinary length.
  */
 export class ScriptSupervisor {
-  readonly #group: Group;
   readonly #shard: ShardContext;
   readonly #kills = new Map<string, Kill>();
   /** The term and the pause of the last grant. A leader's entry is committed unless its term ends. */
   #granted = '';
 
   constructor(shard: ShardContext) {
-    this.#group = shard.group;
     this.#shard = shard;
   }
 
   /** Handles a node's request, which that node repeats until it has the answer. */
   kill(from: Peer, { id, target }: KillRequest): void {
     const key = `${from.name} ${id}`;
-    if (!this.#group.leads || this.#kills.has(key)) return;
+    if (!this.#shard.group.leads || this.#kills.has(key)) return;
     this.#kills.set(key, { from, id, target });
     // Once the committed entries have been applied, their scripts have ended.
-    this.#group.whenUpToDate(isUpToDate => (isUpToDate ? this.#answer(key, NOT_BUSY) : this.#kills.delete(key)));
+    this.#shard.group.whenUpToDate(isUpToDate => (isUpToDate ? this.#answer(key, NOT_BUSY) : this.#kills.delete(key)));
   }
 
   /** Call this when a script needs a grant, and at each tick. */
   check(): void {
-    const { leads, raft } = this.#group;
-    const { script } = this.#group.applier;
+    const { leads, raft } = this.#shard.group;
+    const { script } = this.#shard.group.applier;
     if (script === undefined || !leads) return;
     const isBusy = script.ms >= this.#shard.host.longScripts().busyAfterMs;
     for (const [key, { target }] of isBusy ? this.#kills : []) {
@@ -57,7 +54,7 @@ export class ScriptSupervisor {
     const granted = `${raft!.term} ${awaited.index} ${awaited.number}`;
     if (granted === this.#granted) return;
     this.#granted = granted;
-    this.#group.propose([grantRequest(awaited, isBusy && this.#kills.size > 0)], ({ status }) => {
+    this.#shard.group.propose([grantRequest(awaited, isBusy && this.#kills.size > 0)], ({ status }) => {
       if (status === 'not-applied' && granted === this.#granted) this.#granted = '';
     });
   }

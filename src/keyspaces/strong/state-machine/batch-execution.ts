@@ -170,7 +170,7 @@ export class BatchExecution {
       if (this.#shared.version !== changes || hasChangedLibraries || command?.isPublication) {
         isUndecided = false;
         execution.ignoreMemoryLimit();
-      } else if (command?.isOnScripts && execution.wasRefusedMemory && isError) {
+      } else if (command?.isOnScripts && execution.calls.wasRefusedMemory && isError) {
         reply.truncate(requestStart);
         return reply.error(OUT_OF_MEMORY.error);
       }

@@ -159,7 +159,7 @@ export class CommandRunner {
       server: { wallMs: () => shared.nowMs, wallMicros: () => shared.nowMs * 1_000 },
       channels: {
         publish: (space, channel, payload) => {
-          this.execution.published(payload.length);
+          this.execution.calls.published(payload.length);
           effects.publish(space, channel, payload);
           return this.mode.census?.receiversOf(space, channel.toString('latin1')) ?? 0;
         },

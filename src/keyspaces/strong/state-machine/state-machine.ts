@@ -93,7 +93,7 @@ export class StateMachine {
   }
 
   /** The script of the entry that has yielded. */
-  get script(): Pick<Execution, 'pausedRun' | 'hasWritten' | 'needsGrant' | 'grant'> {
+  get script(): Pick<Execution, 'pausedRun' | 'calls' | 'needsGrant' | 'grant'> {
     return this.#runner.execution;
   }
 
