@@ -14,7 +14,7 @@ RUN npm ci --omit=dev
 
 FROM node:24-bookworm-slim
 LABEL org.opencontainers.image.title="Coterie" \
-    org.opencontainers.image.version="0.7.0"
+    org.opencontainers.image.version="0.8.0"
 # Process 1 has no default actions for signals: one that came before Node.js handles it would be lost. tini passes it on.
 # Health checks that were written for Redis run redis-cli, and its volumes belong to user 999.
 RUN groupadd --system --gid 999 redis && useradd --system --uid 999 --gid redis redis \

@@ -1,6 +1,6 @@
 # docs/operating/kubernetes.md explains how to install, scale, back up and restore.
 
-# Build the image (docker build -t coterie:0.7.0 .) and push it to your registry.
+# Build the image (docker build -t coterie:0.8.0 .) and push it to your registry.
 image:
   repository: coterie
   # Empty: the chart's appVersion.

@@ -153,7 +153,7 @@ spec:
               app: coterie
       containers:
         - name: coterie
-          image: coterie:0.7.0
+          image: coterie:0.8.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
