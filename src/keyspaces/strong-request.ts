@@ -32,8 +32,8 @@ export interface WatchedKey {
 }
 
 /**
- * A transaction, or a *run*: one or more consecutive commands of a socket read. A run only saves work. Its commands behave
- * as if each were a request of its own, and it is split into those wherever they fare differently.
+ * A command, a transaction, or a *run*: several consecutive commands of a socket read. A run only saves work. Its commands
+ * behave as if each were a request of its own, and it is split into those wherever they fare differently.
  */
 export interface Request {
   /** The RESP version of the reply. */
@@ -94,7 +94,7 @@ export interface StrongRequest extends Request {
   split?(): readonly StrongRequest[];
 }
 
-/** Runs a connection's requests in the order of their submission, as far as they share a slot. */
+/** A `RequestQueue`. It runs a connection's requests in the order of their submission, as far as they share a slot. */
 export interface ClientQueue {
   submit(request: StrongRequest): void;
 }
@@ -106,7 +106,6 @@ export function lengthOf({ commands, watched }: Pick<Request, 'commands' | 'watc
   return watched === undefined ? commands.length : 1;
 }
 
-/** Whether the request can be split. */
 export const isRun = (request: Pick<Request, 'commands' | 'watched'>): boolean => lengthOf(request) > 1;
 
 /** A blocking command, such as `BLPOP`. */
@@ -157,7 +156,7 @@ export interface SearchCall extends Pick<StrongRequest, 'protocol' | 'selection'
 /** The error for a search that `isAbandoned`. */
 export const ABANDONED = 'UNAVAILABLE the connection is closing';
 
-/** The commands of a linearizable keyspace. */
+/** The commands of a linearizable keyspace, as `KeyspaceCommands` implements them. */
 export interface StrongCommands {
   /** Whether this node has a voter that cannot serve requests, and so may be stale for a long time. */
   readonly lags: boolean;

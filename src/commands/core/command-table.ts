@@ -61,9 +61,9 @@ export class CommandTable implements CommandCatalog {
   }
 
   /**
-   * Returns the command to run, or writes an error and returns undefined. Checks in Redis's order (server.c,
-   * `processCommand`): existence, arity, authentication, permissions, loading, cluster state. Then checks the key
-   * length, which Redis does not limit.
+   * Returns the command to run. Otherwise it writes an error, or queues the command in a transaction. Checks in Redis's
+   * order (server.c, `processCommand`): existence, arity, authentication, permissions, loading, cluster state. Then
+   * checks the key length, which Redis does not limit.
    *
    * @param isRenamed whether `rename-command` has taken this name away.
    */

@@ -208,9 +208,8 @@ export class Session {
     this.#replies.markCurrent();
     const errorsBefore = counters.totalErrorReplies;
     try {
-      // The handler runs on every voter of a strong keyspace, on one replica of a CRDT collection, or here.
       if (command.runsInStateMachine && this.connection.selected.strong) this.#strong.run(args, command);
-      else this.#runUnlessStrong(command, args);
+      else this.#runOutsideStateMachine(command, args);
     } catch (error) {
       this.#replies.failCurrent(this.recorder.failed(args, error));
     } finally {
@@ -224,7 +223,8 @@ export class Session {
     this.recorder.answered(args, latency, latency.sampleMs, deferral === undefined ? this.#replies.currentBytes : 0);
   }
 
-  #runUnlessStrong(command: RegisteredCommand, args: readonly Buffer[]): void {
+  /** The handler runs on one replica of a CRDT collection, or here. Those of `MULTI` and `EXEC` always run here. */
+  #runOutsideStateMachine(command: RegisteredCommand, args: readonly Buffer[]): void {
     const { context } = this;
     if (command.needsTransaction(args)) return this.#transactions.run(args);
     // The steps of a transaction that has turned out too large are not tried again.
@@ -252,7 +252,7 @@ export class Session {
     if (tracking !== undefined && transaction === undefined && !isClientCommand) tracking.isNextOverridden = false;
   }
 
-  /** Starts as many commands of the transaction as this event-loop iteration allows. */
+  /** Starts as many of `context.exec` as this iteration allows. A transaction that replicas run whole has none. */
   #runExec(): void {
     const exec = this.context.exec!;
     exec.waitsForReader = false;

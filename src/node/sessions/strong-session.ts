@@ -89,7 +89,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   /** The commands and transactions without a reply. */
   #inFlight = 0;
   readonly #queues = new Map<StrongCommands, ClientQueue>();
-  /** The last run until it is submitted. */
+  /** The last command until it is submitted. Others may join it, and make it a run. */
   #open: ClientRequest | undefined;
   #watched: Watched | undefined;
   #indexWait: IndexWait | undefined;
@@ -247,7 +247,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     };
   }
 
-  /** Runs a blocking command. The connection has no other request in flight, and starts none until it returns. */
+  /** Runs a blocking command. It `isBarrier`, so the connection has no other request in flight until it returns. */
   #block(args: readonly Buffer[], command: RegisteredCommand, timeoutMs: number): void {
     const connection = this.#connection;
     const { protocol } = connection;
@@ -310,6 +310,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       ? commands.map((args, i) => withSettings(args, resolved[i]?.name, this.#server.setting))
       : [...commands];
     const request = new ClientRequest(this, calls, resolved, { isWrite: !isRead, mayGrow });
+    // Even an empty list marks the request as a transaction.
     request.watched = watched?.keys ?? [];
     request.caller = this.#callerOf(true, this.#renames !== undefined && isOnScripts(request));
     request.mayBeStale = watched === undefined && this.#connection.isReadOnly && commands.every(this.#mayBeStale, this);

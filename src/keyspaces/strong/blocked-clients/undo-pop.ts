@@ -14,7 +14,7 @@ import { awaitedBy } from './readiness.ts';
 /** Runs a command in time slices, and returns its reply. */
 export type RunCommand = (args: readonly Buffer[]) => Steps<Buffer>;
 
-/** Clients can write to the hash of delivery records, so a record may contain only these commands. */
+/** Clients can write to the records of `legacy-deliveries.ts`, so a record may contain only these commands. */
 const PUSHES: ReadonlySet<string | undefined> = new Set(['lpush', 'rpush', 'zadd']);
 
 const NX = Buffer.from('NX');

@@ -52,7 +52,7 @@ const SILENCE_MS = 5_000;
 
 /**
  * The FIFO order of the blocked clients of all nodes, kept in the leader's memory and not in the log. When a key gains
- * elements, the leader wakes the longest-waiting clients, one per element, and their nodes submit their commands again.
+ * elements, the leader wakes the longest-waiting clients, one per element, and their nodes submit their commands.
  * After an election the nodes report their clients and waiting times to the new leader.
  */
 export class WaitQueue {
