@@ -59,6 +59,23 @@ describe.each(isLong ? [0, 1, 2] : [1, 2])('in database %i', SLOW, db => {
     expect(await client.eval(script, 2, '{gone}a', '{gone}b')).toBe(0);
   });
 
+  it.each(['destroy', 'resetAndDestroy'] as const)(
+    'a transaction that waits for its reader goes on after %s',
+    async leave => {
+      const client = cluster.client(1, db);
+      await client.set('reply', Buffer.alloc(100_000));
+      const socket = connect(cluster.nodes[1]!.port, '127.0.0.1').on('error', () => {});
+      socket.write(
+        `SELECT ${db}\r\nCLIENT SETNAME gone\r\nMULTI\r\nSET first:${leave} 1\r\n${'GET reply\r\n'.repeat(300)}SET last:${leave} 1\r\nEXEC\r\nSET after:${leave} 1\r\n`,
+      );
+      await until('the transaction has begun', async () => (await client.exists(`first:${leave}`)) === 1);
+      expect(await client.exists(`last:${leave}`)).toBe(0);
+      socket[leave]();
+      await until('all commands have run', async () => (await client.exists(`last:${leave}`, `after:${leave}`)) === 2);
+      await until('the connection is closed', async () => !String(await client.client('LIST')).includes('name=gone'));
+    },
+  );
+
   it('a script that would fill the memory changes nothing', async () => {
     const client = cluster.client(2, db);
     const fill = "for i = 1, 80 do redis.call('setrange', KEYS[1] .. i, 1048576, 'x') end";

@@ -306,6 +306,8 @@ export class ClientSocketPump implements Sender, Reader {
     else this.#discardOutput();
     this.#countMemory();
     this.#memory.requestMemory.leave(this);
+    // No write will report that the replies are gone.
+    if (this.session.waitsForReader) this.wake();
   }
 
   #discardOutput(): void {
