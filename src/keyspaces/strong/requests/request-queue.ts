@@ -175,7 +175,7 @@ export class RequestQueue implements ClientQueue, ChannelOwner {
     const complete = (reply: Buffer): void => {
       const end = (problem?: string): void => {
         const error = problem && errorReply(`INDETERMINATE the change has not reached all shards yet: ${problem}`);
-        request.complete(error || reply);
+        this.#reply(request, error || reply);
         resume();
       };
       if (knownCommand(request.commands[0]!)?.fullName === 'script|flush') this.#context.scripts.announceFlush();

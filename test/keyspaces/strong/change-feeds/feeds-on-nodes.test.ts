@@ -1,7 +1,8 @@
 // @module-tag slow
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { Outbox } from '../../../../src/keyspaces/strong/change-feeds/outbox.ts';
+import { RequestQueue } from '../../../../src/keyspaces/strong/requests/request-queue.ts';
 import type { Client } from '../../../node/linked-nodes.ts';
 import { metricOf } from '../../../node/metrics/scraped.ts';
 import { plant } from '../../../support/plant.ts';
@@ -54,6 +55,15 @@ it('SETFEED refuses a key of the application in any shard, and reveals it only t
     expect(app.call(`COTERIE SETFEED ${key} MAXLEN 1 PREFIX app:`)).toMatch(/^-NOPERM/);
   }
   expect(client.pipeline(['COTERIE FEEDS', `DEL ${MOVES}`, `COTERIE SETFEED ${MOVES} MAXLEN 1`])).toBe('*0 :1 +OK');
+});
+
+it('a refused SETFEED that has waited for earlier commands leaves no queue to be retried', () => {
+  const nodes = new ShardedNodes({ shards: 2 });
+  expect(nodes.client('n1').pipeline(['SET s x', 'COTERIE SETFEED s MAXLEN 10'])).toMatch(/^\+OK -WRONGTYPE/);
+  nodes.advance(100);
+  const retry = vi.spyOn(RequestQueue.prototype, 'retry');
+  nodes.advance(100);
+  expect(retry).not.toHaveBeenCalled();
 });
 
 it('a feed belongs to one database', () => {
