@@ -193,6 +193,15 @@ it.for([0, 2, 3])('counts what a short command writes in database %d', db => {
   expect(client.call('APPEND small x')).toBe(':1');
 });
 
+it('blames the disk for a script that it has restricted, although it has room again by the reply', () => {
+  const nodes = new SmallNodes(1, 3);
+  const client = nodes.client('n1', 'SELECT 3');
+  nodes.limit(['n1'], 0);
+  client.send(`EVAL "return redis.call('set', KEYS[1], 'v')" 1 k`);
+  nodes.limit(['n1'], PLENTY);
+  expect(client.received()).toMatch(/^-MISCONF/);
+});
+
 it('does not blame a disk with room for a limit on working memory that has risen since the entry', () => {
   const nodes = new SmallNodes(1, 3);
   nodes.limit(['n1'], PLENTY);

@@ -53,8 +53,10 @@ export class Admission {
     if (ttlMs && !request.isRead) request.ttlMs = ttlMs;
     if (hasScripts && scriptSteps !== DEFAULT_SCRIPT_STEPS) request.scriptSteps = scriptSteps;
     // A script may free memory, so it runs, restricted.
-    if (hasScripts && !request.mayGrow && !request.isRead)
-      request.isOutOfMemory = this.#checkMemory(bytes) !== undefined || bytes >= disk.room.bytes;
+    if (hasScripts && !request.mayGrow && !request.isRead) {
+      request.isOutOfSpace = bytes >= disk.room.bytes;
+      request.isOutOfMemory = request.isOutOfSpace || this.#checkMemory(bytes) !== undefined;
+    }
     if (request.isOutOfMemory && isRun(request)) return errorReply(OUT_OF_MEMORY.error);
     const error =
       sizeErrorOf(request, bytes, source, group.memberLimits) ??

@@ -137,7 +137,7 @@ export class DiskAdmission {
     const { totalBytes, heapBytes } = this.#group.memberLimits.least;
     const isByDisk =
       limitBytes === undefined
-        ? request.isOutOfMemory && bytesOf(request) >= this.room.bytes
+        ? request.isOutOfSpace
         : this.#workingBytes !== undefined && limitBytes < totalBytes && limitBytes !== heapBytes;
     return isByDisk ? errorReply(this.room.error) : reply;
   }
