@@ -61,7 +61,7 @@ export interface ShardPorts {
   /** This node's member has applied entries. */
   applied(shard: Shard): void;
   searchQueued(shard: Shard): void;
-  /** The leader has woken these blocked clients of this node. */
+  /** As `BlockedClients.wake`. */
   wake(ids: readonly number[]): void;
   evicted(): void;
   wouldRefuse(command: string): void;
@@ -87,8 +87,8 @@ function mayOvertake(message: StrongMessage): boolean {
  * One Raft group of a strong keyspace, as this node takes part in it: its member if it has one, its clients' requests,
  * and the leader's background work. This class wires those parts together, and passes messages and ticks to them.
  *
- *     Admission → Batcher → VoterRouter → Group (Raft) → Applier → StateMachine
- *                                     └→ another node's voter
+ *     Batcher → VoterRouter → Group (Raft) → Applier → StateMachine
+ *                         └→ another node's voter
  */
 export class Shard implements ShardContext {
   readonly id: ShardId;

@@ -27,6 +27,8 @@ const MAX_UNREAD_BYTES = 1024 * 1024;
  *
  *     execute → #start: is it valid? must it wait? → #run → its handler, `SessionKeys`, `SlotTransactions` or `StrongSession`
  *        └────→ #join the run of the previous command
+ *
+ * `context.exec` has the steps of an `EXEC` that are left for this node. A transaction that replicas run whole has none.
  */
 export class Session {
   readonly connection: ClientConnection;
@@ -252,7 +254,7 @@ export class Session {
     if (tracking !== undefined && transaction === undefined && !isClientCommand) tracking.isNextOverridden = false;
   }
 
-  /** Starts as many of `context.exec` as this iteration allows. A transaction that replicas run whole has none. */
+  /** Starts as many steps of `context.exec` as this event-loop iteration allows. */
   #runExec(): void {
     const exec = this.context.exec!;
     exec.waitsForReader = false;

@@ -32,7 +32,7 @@ interface Blocked {
   readonly slot: number;
   readonly isCrossSlot: boolean;
   /** Where it is registered. */
-  queue: WaitReports;
+  reports: WaitReports;
   /** The request's arguments, with `$` resolved. */
   args: readonly Buffer[];
   readonly sinceMs: number;
@@ -116,7 +116,7 @@ export class BlockedClients {
       dbIndex: request.selection?.dbIndex ?? 0,
       slot,
       isCrossSlot: slots.some(other => other !== slot),
-      queue: shard.waitReports,
+      reports: shard.waitReports,
       args,
       sinceMs,
       state: 'resolving',
@@ -163,7 +163,7 @@ export class BlockedClients {
     if (blocked.last !== undefined && blocked.state === 'taking') return this.#end(blocked, blocked.last);
     blocked.state = 'waiting';
     blocked.pop = undefined;
-    blocked.queue.wait(this.#described(blocked, this.#context.host.clock.monotonicMs()));
+    blocked.reports.wait(this.#described(blocked, this.#context.host.clock.monotonicMs()));
   }
 
   #described({ id, dbIndex, args, sinceMs }: Blocked, nowMs: number): BlockedClient {
@@ -186,7 +186,7 @@ export class BlockedClients {
     else if (!this.#isStopping) this.#pop(blocked);
     else {
       blocked.state = 'parked';
-      blocked.queue.leave(blocked.id);
+      blocked.reports.leave(blocked.id);
     }
   }
 
@@ -222,7 +222,7 @@ export class BlockedClients {
   /** @param confirm as in `BlockingRequest.complete`. */
   #end(blocked: Blocked, reply: Buffer, confirm?: () => void): void {
     if (!this.#blocked.delete(blocked.id)) return;
-    if (blocked.state !== 'resolving') blocked.queue.leave(blocked.id);
+    if (blocked.state !== 'resolving') blocked.reports.leave(blocked.id);
     if (!blocked.isDisconnected) blocked.request.complete(reply, confirm);
   }
 
@@ -262,9 +262,9 @@ export class BlockedClients {
     this.#deliveries.tick();
     if (this.#blocked.size === 0) return;
     const isPollDue = nowMs >= this.#pollMs;
-    for (const [queue, clients] of Map.groupBy(this.#blocked.values(), ({ queue }) => queue)) {
-      queue.resendIfDue(() => clients.filter(isRegistered).map(blocked => this.#described(blocked, nowMs)), nowMs);
-      if (!isPollDue || queue.reachesLeader) continue;
+    for (const [reports, clients] of Map.groupBy(this.#blocked.values(), ({ reports }) => reports)) {
+      reports.resendIfDue(() => clients.filter(isRegistered).map(blocked => this.#described(blocked, nowMs)), nowMs);
+      if (!isPollDue || reports.reachesLeader) continue;
       this.#pollMs = nowMs + POLL_MS;
       for (const blocked of clients) this.#poll(blocked);
     }
@@ -274,11 +274,11 @@ export class BlockedClients {
   followSlots(): void {
     const { shards } = this.#context;
     for (const blocked of this.#blocked.values()) {
-      const [former, queue] = [blocked.queue, shards.ownerOf(blocked.slot).waitReports];
-      blocked.queue = queue;
-      if (queue !== former && isRegistered(blocked)) {
+      const [former, reports] = [blocked.reports, shards.ownerOf(blocked.slot).waitReports];
+      blocked.reports = reports;
+      if (reports !== former && isRegistered(blocked)) {
         former.leave(blocked.id);
-        queue.wait(this.#described(blocked, this.#context.host.clock.monotonicMs()));
+        reports.wait(this.#described(blocked, this.#context.host.clock.monotonicMs()));
       }
       if (blocked.isCrossSlot && blocked.last === undefined && isSharded(shards.map))
         this.#unblock(blocked, CROSS_SLOT);
