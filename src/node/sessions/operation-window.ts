@@ -53,7 +53,6 @@ export interface WindowHost {
  */
 export class OperationWindow {
   readonly #host: WindowHost;
-  readonly #budget: SharedBudget;
   readonly #queued = new Fifo<WindowedOperation>();
   #cost = 0;
   #expectedReplyBytes = OPERATION_COST;
@@ -61,12 +60,11 @@ export class OperationWindow {
 
   constructor(host: WindowHost) {
     this.#host = host;
-    this.#budget = host.budget;
   }
 
   /** Whether the connection's next command must wait until an operation has completed. */
   get isFull(): boolean {
-    return !this.#budget.admits(this.#cost) || !this.#queued.isEmpty;
+    return !this.#host.budget.admits(this.#cost) || !this.#queued.isEmpty;
   }
 
   /** Starts the operation now, or when earlier ones have completed. */
@@ -87,7 +85,7 @@ export class OperationWindow {
     }
     windowed.cost = costOf(database, operation, replyBytes);
     this.reserve(windowed.cost);
-    if (operation.kind === 'write') this.#budget.admitted.started(operation.db, operation.mutation);
+    if (operation.kind === 'write') this.#host.budget.admitted.started(operation.db, operation.mutation);
     const { member, keyspaceEvents, clock } = this.#host;
     const reason = member.unavailableReason;
     try {
@@ -125,21 +123,21 @@ export class OperationWindow {
 
   /** Also for work in flight that is no operation. Its owner calls `release`, and then `startQueued`. */
   reserve(cost: number): void {
-    if (this.#cost === 0) this.#budget.connections++;
+    if (this.#cost === 0) this.#host.budget.connections++;
     this.#cost += cost;
-    this.#budget.cost += cost;
+    this.#host.budget.cost += cost;
   }
 
   release(cost: number): void {
     this.#cost -= cost;
-    this.#budget.cost -= cost;
-    if (this.#cost === 0) this.#budget.connections--;
+    this.#host.budget.cost -= cost;
+    if (this.#cost === 0) this.#host.budget.connections--;
   }
 
   startQueued(): void {
     if (this.#queued.isEmpty || this.#isStarting) return;
     this.#isStarting = true;
-    for (let next = this.#queued.peek(); next && this.#budget.admits(this.#cost); next = this.#queued.peek()) {
+    for (let next = this.#queued.peek(); next && this.#host.budget.admits(this.#cost); next = this.#queued.peek()) {
       this.#queued.drop();
       this.#start(next);
     }

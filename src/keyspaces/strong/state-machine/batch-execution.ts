@@ -5,7 +5,6 @@ import { assert } from '../../../lib/assert.ts';
 import { isSizeLimitError } from '../../../lib/size-limit-error.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { OUT_OF_MEMORY } from '../../../storage/operations/outcome.ts';
-import type { Databases } from '../../../types/dataset/databases.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import { isRun, isTransaction, type Request } from '../../strong-request.ts';
@@ -32,19 +31,17 @@ export class BatchExecution {
   /** The command that is running, or has thrown. Empty if there is none. */
   currentCommand = NO_COMMAND;
   readonly #runner: CommandRunner;
-  readonly #databases: Databases;
   readonly #shared: SharedState;
   readonly #host: Pick<NodeHost, 'commandFailed'>;
   readonly #budget: EntryBudget;
   /** The current command: whether it counts as a read, and the state at its start. */
   readonly #start = { isReadOnly: false, replyBytes: 0, changes: 0, db: 0 };
 
-  constructor(runner: CommandRunner, databases: Databases, host: Pick<NodeHost, 'commandFailed'>) {
+  constructor(runner: CommandRunner, host: Pick<NodeHost, 'commandFailed'>) {
     this.#runner = runner;
-    this.#databases = databases;
-    this.#shared = databases.shared;
+    this.#shared = runner.shared;
     this.#host = host;
-    this.#budget = new EntryBudget(runner, databases);
+    this.#budget = new EntryBudget(runner);
   }
 
   /** @returns the steps that join the replies. Other batches may run between them. */
@@ -112,7 +109,7 @@ export class BatchExecution {
         yield* this.#runner.publishEvents();
       if (areScripts) this.#beginScript(scriptOf(request, c));
       const isReadOnly = commands.length === 1 ? request.isRead : !command!.isWrite;
-      prefetcher?.advance(this.#databases, request);
+      prefetcher?.advance(this.#runner.databases, request);
       this.#budget.chargeRead(request, command, commands[c]!);
       // Other replicas skip reads, except scripts: these count towards the budget, and may be new to the cache.
       if (isReadOnly && !mode.isReplying && !command?.isOnScripts) continue;
@@ -146,7 +143,7 @@ export class BatchExecution {
     const [requestStart, changes] = [reply.byteLength, this.#shared.version];
     this.#runner.beginRequest(request, request.isRead);
     if (isUndecided && mayGrow(request)) return reply.error(OUT_OF_MEMORY.error);
-    if (watched!.some(({ dbIndex = 0, key, version }) => this.#databases.at(dbIndex).versionOf(key) !== version))
+    if (watched!.some(({ dbIndex = 0, key, version }) => this.#runner.databases.at(dbIndex).versionOf(key) !== version))
       return reply.nullArray();
     // Redis would have run a refused command. Later writes may rely on it, as a DEL does on the LRANGE before it.
     let skipsWrites = false;
@@ -155,7 +152,7 @@ export class BatchExecution {
       const command = resolved[c];
       const replyStart = reply.byteLength;
       const { memoryRefusals } = executor;
-      prefetcher?.advance(this.#databases, request);
+      prefetcher?.advance(this.#runner.databases, request);
       if (feeds.recorder.hasCleared) yield* this.#runner.runSteps(feeds.copyBackFor(commands[c]!));
       const isSkipped = skipsWrites && command?.isWrite && command.definition !== DEL_IF_FAILED;
       const rest = isSkipped ? void reply.error(SKIPPED_WRITE) : this.#call(command, commands[c]!, request.isRead);

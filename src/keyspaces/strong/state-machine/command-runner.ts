@@ -78,8 +78,8 @@ export class CommandRunner {
   readonly slots: SlotGuard;
   readonly search: ReplicaSearch;
   readonly feeds: ReplicaFeeds;
-  readonly #databases: Databases;
-  readonly #shared: SharedState;
+  readonly databases: Databases;
+  readonly shared: SharedState;
   readonly #permissions: CallerPermissions;
   /** For replies that an internal command inspects first. */
   readonly #innerReply = new ReplyWriter();
@@ -110,8 +110,8 @@ export class CommandRunner {
     this.executor = executor;
     this.selection = selection;
     this.effects = effects;
-    this.#databases = databases;
-    this.#shared = shared;
+    this.databases = databases;
+    this.shared = shared;
     this.#permissions = new CallerPermissions(
       () => selection.selected,
       refusal => effects.denied(refusal),
@@ -202,7 +202,7 @@ export class CommandRunner {
    * @returns whether memory is full, and the log version decides for the request as a whole.
    */
   checkMemory(request: Request): boolean {
-    const shared = this.#shared;
+    const shared = this.shared;
     const { version, isLocal, isReplying } = this.mode;
     const checksWhole = version >= SINCE.limits;
     let isOutOfMemory = request.isOutOfMemory === true;
@@ -224,7 +224,7 @@ export class CommandRunner {
     this.#repliedBytes = 0;
     this.#bytesBefore = undefined;
     this.#isTransaction = isTransaction(request);
-    this.#shared.defaultTtlMs = ttlMs;
+    this.shared.defaultTtlMs = ttlMs;
     this.reply.protocol = protocol;
     const events = this.effects.beginRequest(request, this.mode.isReplying);
     this.executor.keys.beginRequest(isRead && (!isTransaction(request) || !isOnScripts(request)), events);
@@ -251,7 +251,7 @@ export class CommandRunner {
   #requestBytes(command: RegisteredCommand): number {
     const replyBytes = REPLY_COPIES * this.#repliedBytes;
     if (!command.mayGrow) return replyBytes;
-    const { bytes } = this.#shared;
+    const { bytes } = this.shared;
     this.#bytesBefore ??= bytes;
     return replyBytes + STORED_COPIES * Math.max(0, bytes - this.#bytesBefore);
   }
@@ -263,7 +263,7 @@ export class CommandRunner {
 
   /** Checks a single command, and before log version 4 each command of a transaction. */
   #hasMemoryFor(command: RegisteredCommand, args: readonly Buffer[]): boolean {
-    return this.#shared.context.limitBytes === 0 || !command.mayGrow || this.#shared.hasMemoryFor(totalLength(args));
+    return this.shared.context.limitBytes === 0 || !command.mayGrow || this.shared.hasMemoryFor(totalLength(args));
   }
 
   /** As in `ScriptPorts`. */
@@ -274,7 +274,7 @@ export class CommandRunner {
     while (this.freeOverdue());
     if (this.feeds.recorder.hasCleared) runAllSteps(this.feeds.copyBackFor(args));
     memory.begin(
-      this.#shared.context.workingLimits,
+      this.shared.context.workingLimits,
       this.#requestBytes(command) + Math.min(LUA_BYTES, memory.maxBytes / 2),
     );
     if (direct === undefined) return DECLINED;
@@ -291,7 +291,7 @@ export class CommandRunner {
     context.args = args;
     context.reply = executor.keys.reply;
     if (command.isOnScripts) executor.keys.isLocal = false;
-    executor.memory.begin(this.#shared.context.workingLimits, heldBytes);
+    executor.memory.begin(this.shared.context.workingLimits, heldBytes);
     // Scripts and queries limit their own replies.
     executor.countsReply = !command.isOnScripts && command.definition.scope !== 'indexes';
     this.effects.beginCommand(command, args);
@@ -316,7 +316,7 @@ export class CommandRunner {
   *#runInner(args: readonly Buffer[]): Steps<Buffer> {
     this.#innerReply.protocol = this.reply.protocol;
     // The other half is for what the caller makes of the reply, such as an undo record.
-    const heldBytes = Math.min((this.#shared.context.workingLimits?.totalBytes ?? 0) / 2, MAX_REPLY_BYTES);
+    const heldBytes = Math.min((this.shared.context.workingLimits?.totalBytes ?? 0) / 2, MAX_REPLY_BYTES);
     this.executor.redirected(this.#innerReply, () => this.#run(replicatedCommand(args)!, args, heldBytes));
     yield* this.runToEnd(this.#innerReply);
     const reply = this.#innerReply.takeCopy();
@@ -338,20 +338,20 @@ export class CommandRunner {
   /** @returns as `Dataset.freeOverdue`. */
   freeOverdue(): boolean {
     // In that kind of read, pages may be half-way to the disk, and must not be freed.
-    if (this.#shared.context.local?.expiresKeys) return false;
-    for (const dataset of this.#databases.all) if (dataset.freeOverdue()) return true;
+    if (this.shared.context.local?.expiresKeys) return false;
+    for (const dataset of this.databases.all) if (dataset.freeOverdue()) return true;
     return false;
   }
 
   /** Whether the current command is unfinished, or the time slice is used up. */
   get mustPause(): boolean {
-    return this.execution.isPaused || this.executor.isRunning || this.#shared.work.isSpent;
+    return this.execution.isPaused || this.executor.isRunning || this.shared.work.isSpent;
   }
 
   *runToEnd(reply = this.reply): Steps<void> {
     while (this.mustPause) {
       yield;
-      this.#shared.work.renew();
+      this.shared.work.renew();
       if (this.execution.isPaused) this.execution.resume();
       else if (this.executor.isRunning) this.executor.redirected(reply, () => this.executor.proceed());
     }

@@ -3,7 +3,6 @@ import { commandsOf, isOnScripts } from '../../../commands/execution/command-loo
 import { NO_WORKING_LIMITS } from '../../../lib/working-memory.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../../protocol/resp/int64.ts';
-import type { Databases } from '../../../types/dataset/databases.ts';
 import type { ValueSize } from '../../../types/dataset/dataset.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import { isTransaction, type Request } from '../../strong-request.ts';
@@ -43,7 +42,6 @@ const RETURN_WHOLE_VALUES: ReadonlySet<string> = new Set([
  */
 export class EntryBudget {
   readonly #runner: CommandRunner;
-  readonly #databases: Databases;
   readonly #shared: SharedState;
   #maxReplyBytes = 0;
   #maxStoredBytes = 0;
@@ -57,10 +55,9 @@ export class EntryBudget {
   /** The counters at the start of the current command. */
   readonly #start = { replyBytes: 0, visited: 0, storedBytes: 0 };
 
-  constructor(runner: CommandRunner, databases: Databases) {
+  constructor(runner: CommandRunner) {
     this.#runner = runner;
-    this.#databases = databases;
-    this.#shared = databases.shared;
+    this.#shared = runner.shared;
   }
 
   /** @param isAlone whether the batch is a single command or transaction. */
@@ -86,7 +83,7 @@ export class EntryBudget {
   /** Call this before each command, also one that this replica skips. */
   chargeRead({ selection }: Request, command: RegisteredCommand | undefined, args: readonly Buffer[]): void {
     if (!this.#chargesCommands || !command?.isReplicable || !command.isPureRead) return;
-    const dataset = this.#databases.forReading(selection?.dbIndex ?? 0);
+    const dataset = this.#runner.databases.forReading(selection?.dbIndex ?? 0);
     for (const index of command.keyIndexes(args)) {
       const size = dataset.valueSizeOf(args[index]!);
       if (size !== undefined)

@@ -13,7 +13,6 @@ import type { IndexSet } from '../../../search/index/index-set.ts';
 import { RecordStore } from '../../../storage/record-store.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import type { LocalRead } from '../../../types/dataset/execution-context.ts';
-import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import { isTransaction, type Request } from '../../strong-request.ts';
 import { dropRecords } from '../blocked-clients/undoable-pops.ts';
 import type { ReplicaFeeds } from '../change-feeds/replica-feeds.ts';
@@ -56,7 +55,6 @@ export class StateMachine {
   readonly searches: SearchQueue;
   readonly feeds: ReplicaFeeds;
   readonly entryMemory: EntryMemory;
-  readonly #shared: SharedState;
   readonly #runner: CommandRunner;
   readonly #batch: BatchExecution;
   /** The batch in progress. */
@@ -66,8 +64,7 @@ export class StateMachine {
     this.replica = new Replica(() => new RecordStore({ actors, hashKey, hasDigests: false }));
     const { databases } = this.replica;
     this.databases = databases;
-    this.#shared = databases.shared;
-    if (ports.isLfu !== undefined) this.#shared.isLfu = ports.isLfu;
+    if (ports.isLfu !== undefined) databases.shared.isLfu = ports.isLfu;
     this.#runner = new CommandRunner(this.replica, ports);
     this.entryMemory = new EntryMemory(ports.workingMemory);
     this.executor = this.#runner.executor;
@@ -76,7 +73,7 @@ export class StateMachine {
     this.indexes = this.#runner.search.indexes;
     this.searches = this.#runner.search.queue;
     this.feeds = this.#runner.feeds;
-    this.#batch = new BatchExecution(this.#runner, databases, ports);
+    this.#batch = new BatchExecution(this.#runner, ports);
     databases.observe(dataset => {
       // A replica is also cleared when it is discarded, perhaps with half of a snapshot.
       if (dataset.dbIndex !== INTERNAL_INDEX)
@@ -139,7 +136,7 @@ export class StateMachine {
     wantsReplies: boolean,
   ): Steps<Replies> {
     const { replica, databases } = this;
-    const previous = this.#shared.context;
+    const previous = this.databases.shared.context;
     const logVersion = higherVersion(previous.logVersion, version);
     const ms = Math.max(previous.time.ms, time.ms);
     // Until this entry, reads outside the log have used the previous offset.
@@ -147,7 +144,12 @@ export class StateMachine {
       logVersion < SINCE.absoluteDeadlines
         ? undefined
         : Math.max(previous.time.highestUnixMs ?? 0, ms + previous.time.offsetMs, ms + time.offsetMs);
-    this.#shared.enter({ time: { ms, offsetMs: time.offsetMs, highestUnixMs }, logVersion, limitBytes, workingLimits });
+    this.databases.shared.enter({
+      time: { ms, offsetMs: time.offsetMs, highestUnixMs },
+      logVersion,
+      limitBytes,
+      workingLimits,
+    });
     if (previous.logVersion < SINCE.expiryByLog && replica.expiresByLog) {
       // Until now each replica has deleted expired keys on its own schedule. From here on they must agree.
       this.effects.isReplying = false;
@@ -187,12 +189,12 @@ export class StateMachine {
   ): Steps<Replies> | undefined {
     assert(this.#paused === undefined, 'Cannot read: an entry has not ended');
     if (requests.some(mayTakeLong)) return undefined;
-    const { context } = this.#shared;
+    const { context } = this.databases.shared;
     const { time, logVersion, limitBytes } = context;
-    this.#shared.enter({ time, logVersion, limitBytes, workingLimits, local });
+    this.databases.shared.enter({ time, logVersion, limitBytes, workingLimits, local });
     this.effects.events.isDeferred = true;
     const replies = this.#readNow(requests, version);
-    this.#shared.enter(context);
+    this.databases.shared.enter(context);
     this.effects.events.isDeferred = false;
     if (replies === undefined) this.effects.events.drop();
     else this.effects.events.publish();
@@ -203,7 +205,8 @@ export class StateMachine {
     const steps = this.#batch.run(requests, { version, isLocal: true, isReplying: true });
     let step = steps.next();
     while (!step.done && !this.#isLongRead) step = steps.next();
-    if (step.done) return this.#shared.hasReadExpiring || this.#runner.execution.needsEntry ? undefined : step.value;
+    if (step.done)
+      return this.databases.shared.hasReadExpiring || this.#runner.execution.needsEntry ? undefined : step.value;
     this.#batch.abandon();
     return undefined;
   }
