@@ -282,7 +282,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     this.#connection.blocked?.abandon();
   }
 
-  /** With a `remainder`, a successful reply is only the header of the array. */
+  /** Submits a transaction as one request. With a `remainder`, a successful reply is only the header of the array. */
   transact(
     {
       commands,

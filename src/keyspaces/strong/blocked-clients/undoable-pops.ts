@@ -17,7 +17,8 @@ import { keyOfPart, popAndRecord, pushBack, type RefusedPush, type RunCommand } 
  *     1. registers the client ───────────── wait ──────────→ queues it under its keys, in memory
  *     2.                      ←──────────── call ─────────── a key has elements: wakes the oldest clients
  *     3. proposes `undoable-pop` ────────── log ───────────→ every replica pops, and stores a record
- *     4. replies, and resolves the pop ──── leave ─────────→ forgets the client
+ *     4. replies ────────────────────────── leave ─────────→ forgets the client
+ *     5. resolves the pop, as below ─────── log ───────────→ every replica deletes the record
  *
  * A pop takes these steps even if its list has elements already, so it cannot overtake an older client. Only in a
  * transaction or a script does it run at once, without blocking.
@@ -36,7 +37,7 @@ import { keyOfPart, popAndRecord, pushBack, type RefusedPush, type RunCommand } 
  * While its process is present, only the client's node resolves a pop (`Deliveries`), and retries until it has. So no
  * backlog or delay can make an undo overtake a confirmation.
  *
- * Without `redelivery-window`, a client has the reply once that is written, and delivery is at most once. With it, the
+ * Without `redelivery-window`, a client has the reply once its session has, and delivery is at most once. With it, the
  * client must also send its next command, disconnect, or stay connected for the window. If the process crashes first,
  * or before the `DEL` is committed, the leader undoes the pop (`Redelivery`), and delivery is at least once. A node that
  * stops gracefully resolves its pops first.

@@ -250,7 +250,7 @@ export class Group extends RaftMember<BatchResult> {
     for (const request of requests) if (!fitsVersion(version, request)) return done(NOT_APPLIED);
     const query = census || version < SINCE.subscriberCounts ? undefined : censusQueryOf(requests, this.keys);
     if (query !== undefined) return this.#proposeAfterCensus(requests, query, done);
-    // The leader overwrites this header, but does not raise the working limits.
+    // The leader overwrites this header in `stampEntry`, but does not raise the working limits.
     const time = { ms: this.#ports.clock.wallMs(), offsetMs: 0 };
     const workingLimits = this.#ports.workingLimitsOf(requests);
     const batch = { version, time, limitBytes: 0, workingLimits, requests, census };

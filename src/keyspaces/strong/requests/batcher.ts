@@ -74,7 +74,7 @@ export class Batcher implements LaneOwner {
     return [...this.#lanes, ...this.#searches.values()];
   }
 
-  ended(): void {
+  batchEnded(): void {
     for (const lane of this.#lanes) lane.proceed();
   }
 

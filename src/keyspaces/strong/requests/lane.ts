@@ -16,7 +16,7 @@ export interface LaneOwner {
   /** Takes the reply to a request, in the order of its channel. */
   reply(queued: Queued, reply: Buffer): void;
   /** A batch has ended, so its channels may now wait for other lanes. */
-  ended(): void;
+  batchEnded(): void;
   /** Runs the action at the end of this event-loop iteration. */
   soon(action: () => void): void;
 }
@@ -190,7 +190,7 @@ export class Lane implements LaneQueue {
     this.#inFlight = undefined;
     if (isPartial && (ran > 0 || requests.some(isRun))) this.#continueInNextIteration();
     else if (isPartial) this.#stalledUntil = 'tick';
-    this.#owner.ended();
+    this.#owner.batchEnded();
   }
 
   /** Requeues what has not run before it replies: a reply may make `RequestQueue` reroute its waiting requests. */
