@@ -158,7 +158,10 @@ export class Session {
     return table.lookupValid(args, this.context)?.isWrite ? error : undefined;
   }
 
-  /** Adds the command to the open run if it is valid and fits. The run's first command has checked the connection. */
+  /**
+   * Adds the command to the open run if it is valid and fits. The run's first command has checked the connection. No run
+   * is open inside `MULTI`, because `#run` has submitted it.
+   */
   #join(args: readonly Buffer[]): boolean {
     const { table, latencies, maxPendingReplies, hotKeys, tracking } = this.#environment;
     if (!this.#strong.hasOpenRun || this.#replies.length >= maxPendingReplies || this.#replies.isSaturated)

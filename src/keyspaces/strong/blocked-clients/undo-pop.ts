@@ -11,7 +11,7 @@ import { parseInteger } from '../../../protocol/resp/int64.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import { awaitedBy } from './readiness.ts';
 
-/** Runs a command in time slices, and returns its reply. */
+/** Runs an ordinary command through its handler, in time slices, and returns its reply (`CommandRunner`). */
 export type RunCommand = (args: readonly Buffer[]) => Steps<Buffer>;
 
 /** Clients can write to the records of `legacy-deliveries.ts`, so a record may contain only these commands. */

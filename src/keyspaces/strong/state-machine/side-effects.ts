@@ -21,7 +21,7 @@ export interface SideEffectPorts
   /** The number of the keyspace's first database. */
   readonly firstDb: number;
   readonly keyspaceEvents?: Pick<NodeHost['keyspaceEvents'], 'hasCommandEvents' | 'has' | 'publish'>;
-  /** Wakes blocked clients. */
+  /** Marks the changed keys that blocked clients wait for. */
   listenerOf?(dataset: Dataset): ChangeListener;
   /** An entry has evicted a key. */
   evicted?(): void;
