@@ -60,8 +60,8 @@ export class CommandKeys implements DatasetKeys {
   dataset: Dataset;
   reply: ReplyWriter;
   events: CommandEvents | undefined;
-  /** Whether other replicas skip this request. It must then not affect the random numbers of later ones. */
-  isLocal = false;
+  /** Such a request must not affect the random numbers of later ones. */
+  isSkippedByOthers = false;
   /** With `isCrdt`: whether the command is part of a transaction, whose changes to strings become records too. */
   writesStrings = false;
   readonly memory: CommandMemory;
@@ -83,10 +83,10 @@ export class CommandKeys implements DatasetKeys {
   }
 
   /** @param events collects keyspace notifications; undefined if this node publishes none. */
-  beginRequest(isLocal: boolean, events: CommandEvents | undefined): void {
+  beginRequest(isSkippedByOthers: boolean, events: CommandEvents | undefined): void {
     this.#random = undefined;
-    if (isLocal) this.#localRequests++;
-    this.isLocal = isLocal;
+    if (isSkippedByOthers) this.#localRequests++;
+    this.isSkippedByOthers = isSkippedByOthers;
     this.events = events;
   }
 
@@ -137,7 +137,7 @@ export class CommandKeys implements DatasetKeys {
 
   random(bound: number): number {
     const { version, nowMs } = this.dataset.shared;
-    this.#random ??= new SeededRandom(version + nowMs + (this.isLocal ? this.#localRequests : 0));
+    this.#random ??= new SeededRandom(version + nowMs + (this.isSkippedByOthers ? this.#localRequests : 0));
     return this.#random.uint32() % bound;
   }
 

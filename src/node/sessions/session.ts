@@ -286,7 +286,7 @@ export class Session {
   #isBusy(): boolean {
     const { length, isSaturated, heldBytes } = this.#replies;
     if (length >= this.#environment.maxPendingReplies || isSaturated || heldBytes >= MAX_HELD_REPLY_BYTES) return true;
-    // A message is sent before its command returns, so later commands need not wait for the reply.
+    // `PUBLISH` sends its message before it returns, so later commands need not wait for the reply.
     return this.#keys.hasPaused || (this.#last?.isBarrier === true && !this.#last.isPublication && this.#hasPending());
   }
 

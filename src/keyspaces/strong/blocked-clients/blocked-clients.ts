@@ -10,7 +10,7 @@ import { refusalsOf } from '../shards/request-scope.ts';
 import { isSharded } from '../shards/shard-map.ts';
 import { Deliveries, type Pop } from './deliveries.ts';
 import { awaitedBy, HAS_ELEMENTS, RESOLVE } from './readiness.ts';
-import { hasElements } from './undo-pop.ts';
+import { hasElements } from './undo-parts.ts';
 import { UNDOABLE_POP } from './undoable-pops.ts';
 import type { BlockedClient } from './wait-queue.ts';
 import { RESEND_MS, type WaitReports } from './wait-reports.ts';

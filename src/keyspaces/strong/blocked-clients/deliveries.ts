@@ -4,7 +4,7 @@ import { INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import { type QueueContext, submitAlone } from '../requests/request-queue.ts';
-import { MAY_HAVE_LOST } from './undo-pop.ts';
+import { MAY_HAVE_LOST } from './undo-parts.ts';
 import { RECORD_TTL_MS, recordId, UNDO_POP } from './undoable-pops.ts';
 
 /** One attempt to pop for a client. */

@@ -8,7 +8,7 @@ import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { DatasetKeys } from '../../../types/dataset/dataset-keys.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import { internalRequest } from '../requests/internal-request.ts';
-import { encodeCommand, popAndRecord, pushBack, type RefusedPush, type RunCommand, wholeUndo } from './undo-pop.ts';
+import { encodeCommand, popAndRecord, pushBack, type RefusedPush, type RunCommand, wholeUndo } from './undo-parts.ts';
 
 /*
  * How 0.3.0 and 0.4.0 record deliveries under `redelivery-window`. This version proposes no `hand-over`

@@ -8,7 +8,7 @@ import { NEVER } from '../../../storage/records/record.ts';
 import type { OpenList } from '../../../types/collections/open-list.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
-import { keyOfPart, popAndRecord, pushBack, type RefusedPush, type RunCommand } from './undo-pop.ts';
+import { keyOfPart, popAndRecord, pushBack, type RefusedPush, type RunCommand } from './undo-parts.ts';
 
 /*
  * The life cycle of a blocking pop, such as `BLPOP jobs 5`.
@@ -46,7 +46,7 @@ import { keyOfPart, popAndRecord, pushBack, type RefusedPush, type RunCommand } 
  * way. `FLUSHDB` deletes the records of its database.
  *
  * A record is a list, so a pop of any size is recorded and undone in time slices. Each item is the `homeIndex` u8 of the
- * pop's dataset and one part of the undo (`undo-pop.ts`).
+ * pop's dataset and one part of the undo (`undo-parts.ts`).
  */
 
 /** `undoable-pop id command…`: an internal command that runs a blocking pop and stores its undo record. */

@@ -291,12 +291,6 @@ export class Group extends RaftMember<BatchResult> {
     super.withdraw(done);
   }
 
-  /** Like `propose`, for requests whose bytes never change. This member then applies them without decoding the entry. */
-  proposeImmutable(requests: readonly Request[], done: ProposalDone): void {
-    done.requests = requests;
-    this.propose(requests, done);
-  }
-
   // Messages and ticks
 
   override receive(message: Message): void {

@@ -1,7 +1,7 @@
 import { INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import type { Selection, StrongRequest } from '../../strong-request.ts';
 
-/** A request that the keyspace issues itself. `complete` gets the reply in RESP2. */
+/** A request that the keyspace issues itself. `complete` gets the reply in RESP2 by default. */
 export function internalRequest(
   kind: 'read' | 'write',
   dbIndex: number,

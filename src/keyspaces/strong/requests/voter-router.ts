@@ -4,6 +4,7 @@ import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { NOT_APPLIED } from '../../../raft/host/raft-member.ts';
 import type { Message } from '../../../raft/messages.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
+import type { ProposalDone } from '../group/applier.ts';
 import { type Group, TICK_MS } from '../group/group.ts';
 import type { ForwardedBatch } from '../messages.ts';
 import { WriteThrottle } from '../persistence/write-throttle.ts';
@@ -50,13 +51,9 @@ class Outage {
   }
 
   /** Call this at each tick of the group. */
-  tick(): void {
-    if (this.#hasLeader) this.reset();
-    else if (++this.#silentTicks % PROBE_EVERY_TICKS === 0) this.#probe(() => this.reset());
-  }
-
-  reset(): void {
-    this.#silentTicks = 0;
+  tick(isSharded: boolean): void {
+    if (!isSharded || this.#hasLeader) this.#silentTicks = 0;
+    else if (++this.#silentTicks % PROBE_EVERY_TICKS === 0) this.#probe(() => (this.#silentTicks = 0));
   }
 }
 
@@ -150,14 +147,16 @@ export class VoterRouter {
     return peer?.isSelf === true || peer?.linked === true;
   }
 
-  #writeThrottled(requests: readonly Request[], done: BatchDone): void {
+  #writeThrottled(requests: readonly Request[], done: ProposalDone): void {
+    // Their bytes never change, so this member can apply them without decoding the entry.
+    done.requests = requests;
     const bytes = (): number => requests.reduce((sum, request) => sum + bytesOf(request), 0);
     const resume = (): void => {
       if (this.#withdrawn.has(done) || this.disk.mustReconsider(requests)) done(NOT_APPLIED);
-      else this.#group.proposeImmutable(requests, done);
+      else this.#group.propose(requests, done);
     };
     const isHeld = this.#deferIfThrottled(bytes, resume, () => this.disk.bytesWrittenBy(requests));
-    if (!isHeld) this.#group.proposeImmutable(requests, done);
+    if (!isHeld) this.#group.propose(requests, done);
   }
 
   /** Delays a batch while eviction, a snapshot or the disk lags. @returns false if the caller should run it now. */
@@ -196,8 +195,7 @@ export class VoterRouter {
 
   /** Call this at each tick of the group. @param isSharded whether the keyspace has other shards. */
   groupTick(isSharded: boolean): void {
-    if (isSharded) this.#outage.tick();
-    else this.#outage.reset();
+    this.#outage.tick(isSharded);
     this.#throttle.tick();
     if (this.#group.isVoter && this.#group.applier.failedIndex === undefined) this.#monitor.tick();
     else this.#monitor.reset();

@@ -136,7 +136,7 @@ export class ReplicaSearch {
       try {
         for (let left = STEPS_PER_SLICE; left > 0; left--) {
           // Bounds a batch of reads. The steps of a write may differ between replicas, and must not be charged.
-          if (executor.keys.isLocal) executor.keys.countVisits(VISITS_PER_STEP);
+          if (executor.keys.isSkippedByOthers) executor.keys.countVisits(VISITS_PER_STEP);
           const step = steps.next();
           if (step.done) {
             this.#memory.release();

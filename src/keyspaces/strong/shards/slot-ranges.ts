@@ -4,7 +4,7 @@ import { sum } from '../../../lib/sum.ts';
 import { countSlots, slotOf } from '../../../protocol/redis/slots.ts';
 import { DELETE_DOCUMENTS, READ_INDEX } from '../../../search/shard-operations.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
-import type { RunCommand } from '../blocked-clients/undo-pop.ts';
+import type { RunCommand } from '../blocked-clients/undo-parts.ts';
 import { dropRecords } from '../blocked-clients/undoable-pops.ts';
 import { COUNT_ALL } from '../requests/internal-request.ts';
 import type { ShardCommandContext } from './shard-command-context.ts';

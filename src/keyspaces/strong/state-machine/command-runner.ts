@@ -233,12 +233,14 @@ export class CommandRunner {
   /** Starts a client's command, or rejects it. If `mustPause` afterwards, `runToEnd` finishes it. */
   start(command: RegisteredCommand, args: readonly Buffer[]): void {
     const denied = this.#permissions.check(command, args, 'multi');
+    const runsOnlyHere = this.executor.keys.isSkippedByOthers
+      ? !command.isOnScripts
+      : this.#isTransaction && isQuery(command);
     if (denied !== undefined) this.reply.errorBytes(denied);
     else if (!this.#hasMemoryFor(command, args)) this.reply.error(OUT_OF_MEMORY.error);
     else if (this.reply.byteLength >= MAX_REPLY_BYTES && command.isPureRead) this.reply.error(REPLIES_TOO_LONG);
-    else if (this.executor.keys.isLocal ? !command.isOnScripts : this.#isTransaction && isQuery(command))
-      // No other replica depends on the outcome, so the replies that only this one holds can count too.
-      this.#run(command, args, REPLY_COPIES * this.reply.byteLength);
+    // No other replica depends on the outcome, so the replies that only this one holds can count too.
+    else if (runsOnlyHere) this.#run(command, args, REPLY_COPIES * this.reply.byteLength);
     else this.#run(command, args, this.#isTransaction ? this.#requestBytes(command) : 0);
   }
 
@@ -290,7 +292,7 @@ export class CommandRunner {
     const context = this.#context;
     context.args = args;
     context.reply = executor.keys.reply;
-    if (command.isOnScripts) executor.keys.isLocal = false;
+    if (command.isOnScripts) executor.keys.isSkippedByOthers = false;
     executor.memory.begin(this.shared.context.workingLimits, heldBytes);
     // Scripts and queries limit their own replies.
     executor.countsReply = !command.isOnScripts && command.definition.scope !== 'indexes';

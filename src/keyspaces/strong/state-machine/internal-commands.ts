@@ -11,7 +11,7 @@ import { OpenExpiringHash } from '../../../types/collections/field-expiry/open-e
 import type { Databases } from '../../../types/dataset/databases.ts';
 import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from '../blocked-clients/legacy-deliveries.ts';
 import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from '../blocked-clients/readiness.ts';
-import type { RunCommand } from '../blocked-clients/undo-pop.ts';
+import type { RunCommand } from '../blocked-clients/undo-parts.ts';
 import { UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from '../blocked-clients/undoable-pops.ts';
 import { checkStream, deliverEvents, restartFeeds, trimOutbox } from '../change-feeds/feed-commands.ts';
 import { GRANT_STEPS } from '../long-scripts/grants.ts';

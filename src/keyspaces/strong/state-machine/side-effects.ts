@@ -11,7 +11,7 @@ import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { KeyEvent } from '../../../types/dataset/key-events.ts';
 import type { NodeHost, ScriptingHost } from '../../engine-host.ts';
 import type { Request } from '../../strong-request.ts';
-import { MAY_HAVE_LOST, type RefusedPush } from '../blocked-clients/undo-pop.ts';
+import { MAY_HAVE_LOST, type RefusedPush } from '../blocked-clients/undo-parts.ts';
 import type { Replica } from '../replica.ts';
 
 export interface SideEffectPorts

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { CONFIRM, HAND_OVER, PUT_BACK } from '../../../../src/keyspaces/strong/blocked-clients/legacy-deliveries.ts';
-import { MAY_HAVE_LOST } from '../../../../src/keyspaces/strong/blocked-clients/undo-pop.ts';
+import { MAY_HAVE_LOST } from '../../../../src/keyspaces/strong/blocked-clients/undo-parts.ts';
 import { UNDO_POP, UNDOABLE_POP } from '../../../../src/keyspaces/strong/blocked-clients/undoable-pops.ts';
 import type { StateMachine } from '../../../../src/keyspaces/strong/state-machine/state-machine.ts';
 import { INTERNAL_INDEX } from '../../../../src/types/dataset/databases.ts';
