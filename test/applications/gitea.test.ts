@@ -9,11 +9,14 @@ import { directoryWith, EVENTUALLY, INSTALLED, startService } from './service.ts
 const ISSUES = 60;
 const USER = { user_name: 'ann', password: 'a-long-password' };
 
-/** Redis holds Gitea's cache, sessions, queues and locks. @returns its URL, and an access token of `USER`. */
-async function startGitea(redisPort: number): Promise<{ readonly url: string; readonly token: string }> {
+/** The cluster holds Gitea's cache, sessions, queues and locks. @returns its URL, and an access token of `USER`. */
+async function startGitea(cluster: ProxiedCluster): Promise<{ readonly url: string; readonly token: string }> {
   const [port] = await freePorts(1);
   const url = `http://127.0.0.1:${port}`;
-  const redis = `redis://127.0.0.1:${redisPort}/0`;
+  const redis = `redis://127.0.0.1:${cluster.port}/0`;
+  // go-redis repeats a command whose reply is lost or takes 3 s. Gitea's queues then drop a job (`base_redis.go`): the
+  // first LPOP has taken it, or the second SADD returns 0 and no RPUSH follows. So they use a follower that survives.
+  const queues = `redis://127.0.0.1:${cluster.client.options.port}/0?read_timeout=-1`;
   const directory = directoryWith(() => ({
     'custom/conf/app.ini': `
 I_AM_BEING_UNSAFE_RUNNING_AS_ROOT = true
@@ -43,7 +46,7 @@ PROVIDER = redis
 PROVIDER_CONFIG = ${redis}
 [queue]
 TYPE = redis
-CONN_STR = ${redis}
+CONN_STR = ${queues}
 [global_lock]
 SERVICE_TYPE = redis
 SERVICE_CONN_STR = ${redis}
@@ -65,7 +68,7 @@ async function logIn(url: string): Promise<string> {
 
 it('Gitea keeps its sessions, and its queues deliver webhooks and index issues, while the leader dies', async () => {
   const cluster = await ProxiedCluster.start();
-  const { url, token } = await startGitea(cluster.port);
+  const { url, token } = await startGitea(cluster);
   const api = <T>(path: string, body?: unknown) =>
     requestJson<T>(`${url}/api/v1/${path}`, body, { authorization: `token ${token}` });
   const hooks = await startReceiver<{ issue: { title: string } }>();
@@ -73,20 +76,20 @@ it('Gitea keeps its sessions, and its queues deliver webhooks and index issues, 
   const config = { url: hooks.url, content_type: 'json' };
   await api('repos/ann/shop/hooks', { type: 'gitea', events: ['issues'], active: true, config });
   const cookie = await logIn(url);
+  const titles = Array.from({ length: ISSUES }, (_, i) => `Broken checkout ${i}`);
 
   const statuses = await cluster.whileLeaderDies(ISSUES, async i => {
-    await api('repos/ann/shop/issues', { title: `Broken checkout ${i}` });
+    await api('repos/ann/shop/issues', { title: titles[i] });
     return (await request(`${url}/user/settings`, { headers: { cookie } })).status;
   });
 
   // Without its session, a request is redirected to the login form.
   expect(new Set(statuses)).toEqual(new Set([200]));
   expect((await request(`${url}/user/settings`)).status).toBe(303);
-  const delivered = async () => new Set(hooks.received.map(({ issue }) => issue.title)).size;
+  await expect.poll(() => new Set(hooks.received.map(({ issue }) => issue.title)), EVENTUALLY).toEqual(new Set(titles));
   const found = async () =>
-    Number((await request(`${url}/api/v1/repos/ann/shop/issues?q=checkout`)).headers.get('x-total-count'));
-  // A queue has one command in flight, and drops its job if the reply is lost (docs/using/applications.md).
-  for (const count of [delivered, found]) await expect.poll(count, EVENTUALLY).toBeGreaterThanOrEqual(ISSUES - 1);
+    (await request(`${url}/api/v1/repos/ann/shop/issues?q=checkout`)).headers.get('x-total-count');
+  await expect.poll(found, EVENTUALLY).toBe(`${ISSUES}`);
   // A rename takes a global lock, and the page of a repository fills the cache.
   const headers = { authorization: `token ${token}`, 'content-type': 'application/json' };
   await request(`${url}/api/v1/repos/ann/shop`, { method: 'PATCH', headers, body: '{"name":"store"}' });
