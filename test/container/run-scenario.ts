@@ -7,8 +7,6 @@ import { type Case, expand, MIB, type Scenario } from './cases.ts';
 /** The documented size for a container of 512 MiB. Keyspace events add to the cost of each write. */
 export const SERVER_FLAGS = [
   ...'--bind 127.0.0.1 --maxmemory 100mb --appendonly yes --notify-keyspace-events KEA'.split(' '),
-  '--request-timeout',
-  '60s',
   '--save',
   '',
 ];

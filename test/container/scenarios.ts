@@ -89,6 +89,8 @@ const MANY_ARGUMENTS: Scenario = {
   ],
 };
 
+const COPIES = transaction(20_000, 'COPY k %');
+
 const STRINGS: Scenario = {
   name: 'strings',
   data: () => [expand('SETRANGE large # x', 22 * MIB), expand('SET k <bytes>', 11_000)],
@@ -109,8 +111,11 @@ const STRINGS: Scenario = {
     ...upTo(20_000, 'MGET (k)...'),
     transaction(20_000, 'GET k'),
     transaction(20_000, 'GETEX k EX 9999'),
-    // The first size runs until it exhausts the working memory. Its copies stay, so `maxmemory` refuses all other sizes.
-    ...destroying([{ ...transaction(20_000, 'COPY k %'), mayBeRefused: true }, ...once('GETDEL large')]),
+    ...destroying([
+      // A transaction that exhausts the working memory keeps its copies, and `maxmemory` would refuse the next size.
+      { ...COPIES, commands: size => [expand('DEL (%)...', COPIES.maxSize, 0), ...COPIES.commands(size)] },
+      ...once('GETDEL large'),
+    ]),
   ],
 };
 
