@@ -18,14 +18,11 @@ interface Sample {
 
 type Gauge = (sample: Sample) => number;
 
-/**
- * What is live, in bytes. On a slow machine, the caches of compiled scripts and of stems take hours to fill. Raft logs
- * and reused blocks make buffers vary far more than objects.
- */
+/** What is live, in bytes. Large values in the Raft logs and in reused buffers make these vary far more than objects. */
 const GAUGES: readonly (readonly [name: string, maxMibPerHour: number, gauge: Gauge])[] = [
   [
     'objects',
-    4,
+    2,
     ({ census }) => census.entries().reduce((sum, [name, bytes]) => (isObject(name) ? sum + bytes : sum), 0),
   ],
   ['compiled code', 8, ({ census }) => census.get(CODE)!],

@@ -5,6 +5,7 @@ import { Command, InvalidArgumentError } from 'commander';
 import { bundleProgram } from '../../scripts/bundle.ts';
 import { FAULTS, type FaultName } from './faults.ts';
 import { describeLayout, layoutOf, runRound } from './round.ts';
+import { shrinkCaches } from './small-caches.ts';
 import { Tally } from './stage.ts';
 import { Finding } from './watchdog.ts';
 
@@ -56,6 +57,7 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interruptio
 // A bundle of its own, so that the sources may change during a long run.
 const folder = fileURLToPath(new URL(`../../.cache/black-box-${process.pid}/`, import.meta.url));
 const program = await bundleProgram(folder);
+if (options.soak !== undefined) shrinkCaches(folder);
 const total = new Tally();
 const endSeed = options.seed + (options.soak === undefined ? (options.rounds ?? Number.POSITIVE_INFINITY) : 1);
 let findings = 0;

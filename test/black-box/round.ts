@@ -13,6 +13,7 @@ import { DATABASES, EVENTUAL, STRONG } from './outcome.ts';
 import { reshardWithKills } from './resharding.ts';
 import { Rng, times } from './rng.ts';
 import { playSameKeys, sameKeysSettings } from './same-keys/phase.ts';
+import { SMALL_CACHE_SETTINGS } from './small-caches.ts';
 import { churnWorkloads, soak } from './soak.ts';
 import { type Stage, Tally } from './stage.ts';
 import { Finding, Watchdog } from './watchdog.ts';
@@ -113,7 +114,12 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
   const { takesHeapSnapshots = false } = options;
   const hasVolumes = faults.includes('full-disk');
   const readFlags = reads === undefined ? [] : ['--reads', reads];
-  const settings = [...NODE_SETTINGS, ...readFlags, ...(sameKeys ? sameKeysSettings(directory) : [])];
+  const settings = [
+    ...NODE_SETTINGS,
+    ...readFlags,
+    ...(soakMinutes === undefined ? [] : SMALL_CACHE_SETTINGS),
+    ...(sameKeys ? sameKeysSettings(directory) : []),
+  ];
   const cluster = await Cluster.create(
     { ...layout, program, directory, hasVolumes, takesHeapSnapshots, settings },
     watchdog,
