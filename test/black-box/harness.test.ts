@@ -1,5 +1,8 @@
-import { describe, expect, it } from 'vitest';
+import { cpSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { describe, expect, inject, it } from 'vitest';
 import { MAX_FIELDS } from '../../src/keyspaces/crdt/limits.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { CommandGenerator } from './commands/command-generator.ts';
 import { commandOf, dataCommands, SERVER_COMMANDS } from './commands/command-table.ts';
 import { KeyPool } from './commands/key-pool.ts';
@@ -7,6 +10,7 @@ import { STRONG } from './outcome.ts';
 import { ReplySplitter } from './resp.ts';
 import { Rng, times } from './rng.ts';
 import { constantsIn, THRESHOLDS } from './sizes.ts';
+import { shrinkCaches } from './small-caches.ts';
 
 describe('The black-box test', () => {
   it('makes calls with the right number of arguments for every command that it generates', () => {
@@ -23,6 +27,13 @@ describe('The black-box test', () => {
     const source = 'const A = 4_096;\nconst B = 16 * 1024;\nconst C = 8 << 20;\nconst D_MS = 500;';
     expect(constantsIn(source)).toEqual([4096, 16_384, 8_388_608]);
     expect(THRESHOLDS).toContain(MAX_FIELDS);
+  });
+
+  it('finds the bounds of the caches in the bundle', () => {
+    const folder = temporaryDirectory();
+    cpSync(dirname(inject('program')), folder, { recursive: true });
+    shrinkCaches(folder);
+    expect(readFileSync(join(folder, 'node.js'), 'utf8')).toContain('MAX_CACHED_STEMS = 128;');
   });
 
   it('splits replies wherever the chunks end', () => {
