@@ -8,7 +8,6 @@ import { DataDir } from '../../../src/io/startup/data-dir.ts';
 import { NameClaim } from '../../../src/io/startup/name-claim.ts';
 import { RunningNode } from '../../../src/io/startup/run-node.ts';
 import type { Log } from '../../../src/lib/ports/log.ts';
-import { NodeDisk } from '../../../src/node/persistence/node-disk.ts';
 import { freePorts } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
@@ -155,7 +154,8 @@ describe('clients of a node whose disk is behind', () => {
     const disk = { isBehind: true };
     const repliesByTick: number[] = [];
     let replies = 0;
-    plant(NodeDisk.prototype, 'isBehind', {
+    plant(node.core.storage!.disk, 'isBehind', {
+      set() {},
       get() {
         repliesByTick.push(replies);
         return disk.isBehind;
