@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { assert } from '../../lib/assert.ts';
+import { DamagedTable } from '../disk/lsm/sstable.ts';
 import { ArchiveDirectory, type ArchiveOptions, historyIn } from './archive-directory.ts';
 import { Chain } from './chain.ts';
 import { ChainWriter, MAX_STEP_BACK_MS, type NodeState } from './chain-writer.ts';
@@ -80,7 +81,7 @@ export class ArchiveWriter {
       if (this.#current !== undefined) this.#progressMs = performance.now();
       return this.#report(needs, this.#failedBase?.reason);
     } catch (error) {
-      const [reason, nowMs] = [(error as Error).message, performance.now()];
+      const [reason, nowMs] = [reasonOf(error as Error), performance.now()];
       if (this.#next !== undefined || request.hasSnapshot)
         this.#failedBase = { reason, retryAtMs: nowMs + BASE_BACKOFF * (nowMs - this.#baseBeganMs) };
       this.#next = undefined;
@@ -221,4 +222,10 @@ function isIntruding(path: string): boolean {
 function timeSlice(): () => boolean {
   const endMs = performance.now() + SLICE_MS;
   return () => performance.now() < endMs;
+}
+
+/** A table that the spool has dropped reads like a damaged one. */
+function reasonOf(error: Error): string {
+  const isDropped = error instanceof DamagedTable && !existsSync(error.table.path);
+  return isDropped ? 'the new base was dropped to free the data disk' : error.message;
 }

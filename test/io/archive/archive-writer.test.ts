@@ -230,6 +230,18 @@ describe('An archive', SLOW, () => {
     expect(store.archive.chains).toHaveLength(3);
   });
 
+  it('does not report damage when the tables of a base are dropped while it is written', async () => {
+    const store = await new ArchivedStore().restart();
+    store.put(0, randomBytes(100));
+    const { at } = WalTail;
+    const dropsTables: typeof at = (...args) => {
+      store.spool.releaseSnapshot();
+      return at.apply(WalTail, args);
+    };
+    plant(WalTail, 'at', { value: dropsTables });
+    expect((await store.archiveAll()).failure).toBe('the new base was dropped to free the data disk');
+  });
+
   it.runIf(mayMount)(
     'fills the data disk neither with its files nor with its queue, and recovers with a gap',
     async () => {
