@@ -79,4 +79,6 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
   const reason = await Promise.race([stopped.promise, running.turnedAway]);
   if (reason !== undefined) throw new Failure(1, reason);
   if (failure !== undefined) throw failure;
+  if (running.closeFailure !== undefined)
+    throw new Failure(1, `the last changes are not on disk: ${running.closeFailure}`);
 }

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
@@ -9,6 +10,7 @@ import { mayMount, SmallFileSystem } from '../support/small-file-system.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { CoterieProcess } from './coterie-process.ts';
+import { temporaryDir } from './server-process.ts';
 
 const running: CoterieProcess[] = [];
 afterEach(() => {
@@ -107,6 +109,15 @@ it.skipIf(!mayMount)(
     expect(events.at(-1)).toBe('stopped');
   },
 );
+
+it('a node that cannot write its last changes exits with status 1', SLOW, async () => {
+  const { node } = await start(['--data-dir', temporaryDir()]);
+  await until('it has a cluster', () => node.stdout.includes('bootstrapped the cluster'));
+  execFileSync('prlimit', ['--pid', String(node.child.pid), '--fsize=0']);
+  node.child.kill('SIGTERM');
+  expect(await node.ended).toEqual({ status: 1, signal: null });
+  expect(node.stdout).toContain('stopped with data that is not on disk');
+});
 
 it('log-format: pretty writes human-readable lines, including the last one', SLOW, async () => {
   const { node } = await start(['--log-format', 'pretty']);

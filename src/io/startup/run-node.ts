@@ -94,6 +94,8 @@ export class RunningNode {
 
   /** Resolves with the reason if this node cannot become or remain a member, e.g. because its name is taken. */
   readonly turnedAway = this.#turnedAway.promise;
+  /** Why the last changes could not be written when the disk was closed. */
+  closeFailure: string | undefined;
   /** Resolves when a client has asked the node to stop (`SHUTDOWN`). */
   readonly shutdownRequested = this.#shutdownRequested.promise;
 
@@ -431,6 +433,7 @@ export class RunningNode {
       const graphsClosed = this.#graphFiles?.close();
       this.#node.storage.close(failure => {
         if (failure !== undefined) this.#log.error('stopped with data that is not on disk', { reason: failure });
+        this.closeFailure = failure;
         resolve(graphsClosed);
       });
     });
