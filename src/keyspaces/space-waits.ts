@@ -3,7 +3,7 @@ import type { SpaceAccount } from '../lib/ports/space-account.ts';
 import { diskFullOn, inFrontOf, type Outcome, type OutcomeSink } from '../storage/operations/outcome.ts';
 import { NO_RECORD, type RecordStore } from '../storage/record-store.ts';
 import { DELETED } from '../storage/records/record.ts';
-import type { RecordChange } from './crdt/record-changes.ts';
+import { isRewrite, type RecordChange } from './crdt/record-changes.ts';
 import type { Durability } from './durability.ts';
 
 /** How much longer a node that has forwarded a write waits for it, once it has to wait for space. */
@@ -101,10 +101,9 @@ export function refusalOfRewrites(
 ): Outcome | undefined {
   if (!durability.isOnDisk) return undefined;
   let bytes = 0;
-  for (const { key, mutation } of changes) {
-    if (mutation.kind !== 'expire' && mutation.kind !== 'delete') continue;
-    const isDeletion = mutation.kind === 'delete' || mutation.atMs === DELETED;
-    const ref = isDeletion ? NO_RECORD : store.find(slot, store.hashOf(key), key);
+  for (const { key, mutation } of changes.filter(isRewrite)) {
+    const keepsValue = mutation.kind === 'expire' && mutation.atMs !== DELETED;
+    const ref = keepsValue ? store.find(slot, store.hashOf(key), key) : NO_RECORD;
     bytes += RECORD_BYTES + key.length + (ref === NO_RECORD ? 0 : store.records.valueLength(ref));
   }
   if (bytes === 0) return undefined;

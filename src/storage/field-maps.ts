@@ -6,15 +6,7 @@ import { clientKeyOf, fieldKeyOf, fieldMapKeyOf, isFieldMapKey } from '../lib/fi
 import { NO_BLOCK as NO_RECORD } from './allocator/slab-page.ts';
 import type { RecordReader, RecordRef } from './hash-table/packed-records.ts';
 import type { FieldObserver } from './observers.ts';
-import {
-  decodeFieldMap,
-  encodeFieldMap,
-  type FieldMap,
-  joinFields,
-  MAX_MAP_BYTES,
-  MAX_MAPPED_FIELDS,
-  type MappedField,
-} from './records/field-map.ts';
+import { decodeFieldMap, encodeFieldMap, type FieldMap, joinFields, type MappedField } from './records/field-map.ts';
 import { isSameDot, type StoredRecord } from './records/record.ts';
 import type { MergeOutcome } from './records/record-merger.ts';
 
@@ -47,9 +39,10 @@ interface HeldMap extends FieldMap {
 /**
  * The field maps of a store (`records/field-map.ts`), and their promotion to a record per field.
  *
- * A key has either a map that is in use, or field records. Where both would meet, or the map gets too large, the store
- * copies the map's fields to records with the same versions. Each replica does that on its own, and no field's state
- * changes, so it commutes with every write.
+ * A key has either a map that is in use, or field records. Where both would meet, the store copies the map's fields to
+ * records with the same versions. Each replica does that on its own, and no field's state changes, so it commutes with
+ * every write. The copies take several times the space, so a merge never promotes a map for its size: only a write does,
+ * which has been admitted as growth (`map-writes.ts`).
  *
  * A promoted map stays, and keeps merging, until it is collected like a tombstone. Otherwise a scan that runs meanwhile,
  * such as a rebuild's, could miss both the map and the copies.
@@ -140,8 +133,7 @@ export class FieldMaps {
     const isIncoming = equalsIncoming && !incoming.isPromoted && fields.length === incoming.fields.length;
     const encoded = isIncoming ? incoming.value : encodeFieldMap(store.actors, { fields, isPromoted: false });
     if (!hasFieldRecords) this.#writer.replace(slot, hash, mapKey, encoded, version);
-    if (hasFieldRecords || incoming.isPromoted || fields.length > MAX_MAPPED_FIELDS || encoded.length > MAX_MAP_BYTES)
-      this.#storePromoted(slot, mapKey, fields, version);
+    if (hasFieldRecords || incoming.isPromoted) this.#storePromoted(slot, mapKey, fields, version);
     return 'stored';
   }
 

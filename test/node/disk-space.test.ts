@@ -225,6 +225,20 @@ it.for([0, 2])('lets an expiry in database %d wait until its value can be logged
   expect(client.received()).toBe(':1');
 });
 
+it('refuses an expiry that would turn a small hash into a record per field', () => {
+  const nodes = new SmallNodes(1);
+  const client = nodes.client('n1', 'HSET h a 1 b 2');
+  nodes.limit(['n1'], 0);
+  expect(client.pipeline(['HEXPIRE h 100 FIELDS 1 a', 'EXPIRE h 100'])).toBe(`${noSpaceOn('n1')} :1`);
+});
+
+it.for([0, 2])('refuses the expiry of a collection in database %d if nothing more can be logged', db => {
+  const nodes = new SmallNodes(1, db);
+  const client = nodes.client('n1', `SELECT ${db}`, 'HSET h a 1');
+  nodes.limit(['n1'], 0, 0);
+  expect(client.pipeline(['EXPIRE h 100', 'TTL h'])).toBe(`${noSpaceOn('n1')} :-1`);
+});
+
 it.for([0, 2])('lets the deletion of a collection in database %d wait until its fields can be logged', db => {
   const nodes = new SmallNodes(1, db);
   const members = Array.from({ length: 100 }, (_, i) => `m${i}`).join(' ');

@@ -13,7 +13,7 @@ import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { FieldMaps } from '../../src/storage/field-maps.ts';
 import { RecordStore } from '../../src/storage/record-store.ts';
 import { ConflictJournal } from '../../src/storage/records/conflict-journal.ts';
-import { decodeFieldMap, MAX_MAP_BYTES } from '../../src/storage/records/field-map.ts';
+import { decodeFieldMap } from '../../src/storage/records/field-map.ts';
 import { DELETED, NEVER, type StoredRecord } from '../../src/storage/records/record.ts';
 import { stampOf } from '../../src/storage/records/versions.ts';
 import { seedCount } from '../support/long.ts';
@@ -97,7 +97,7 @@ class Replica {
 const replicas = ['n1', 'n2', 'n3'].map(name => new Replica(name));
 const [observer, reference] = [new Replica('observer'), new Replica('reference')];
 
-/** Random writes at replicas whose clocks differ, some of which promote the map by their size or their form. */
+/** Random writes at replicas whose clocks differ, some of which promote the map. */
 function historyOf(random: SeededRandom, writes: number): readonly Message[] {
   const below = (bound: number): number => random.uint32() % bound;
   const messages: Message[] = [];
@@ -105,8 +105,8 @@ function historyOf(random: SeededRandom, writes: number): readonly Message[] {
   for (let step = 0; messages.length < writes; step++) {
     const replica = replicas[below(replicas.length)]!;
     if (below(2) === 0) replica.receive(below(4) === 0 ? replicas[below(3)]!.records : messages.filter(() => below(2)));
-    const value = below(3) === 0 ? undefined : String(step).padEnd(below(writes) === 0 ? MAX_MAP_BYTES / 2 : 0, '.');
-    const message = replica.write(NAMES[below(4)]!, value, START_MS + step + below(10), below(2 * writes) > 0);
+    const value = below(3) === 0 ? undefined : String(step);
+    const message = replica.write(NAMES[below(4)]!, value, START_MS + step + below(10), below(writes) > 0);
     if (message !== undefined) messages.push(message);
   }
   return messages;

@@ -57,13 +57,13 @@ export function expiryDeletionOf(key: Uint8Array, { register }: Lifetime): Recor
 /** The bytes of keys and values that the changes store. Undefined if they only delete, or change an expiry. */
 export function bytesAddedBy(changes: readonly RecordChange[]): number | undefined {
   let bytes: number | undefined;
-  for (const { key, mutation } of changes) {
-    if (mutation.kind === 'delete' || mutation.kind === 'expire' || isOfExpiry(key)) continue;
-    bytes = (bytes ?? 0) + key.length + (mutation.kind === 'add' ? 0 : mutation.value.length);
-  }
+  for (const change of changes)
+    if (!isRewrite(change))
+      bytes = (bytes ?? 0) + change.key.length + ('value' in change.mutation ? change.mutation.value.length : 0);
   return bytes;
 }
 
-function isOfExpiry(key: Uint8Array): boolean {
-  return isFieldKey(key) && isExpiryName(nameIn(key));
+/** Whether the change is a deletion, or that of an expiry. */
+export function isRewrite({ key, mutation }: RecordChange): boolean {
+  return mutation.kind === 'delete' || mutation.kind === 'expire' || (isFieldKey(key) && isExpiryName(nameIn(key)));
 }

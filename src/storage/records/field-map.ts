@@ -4,10 +4,11 @@
  *
  *     oldest stamp f64 · flags u8 · the number of actors · their names · the fields, in the order in which they were added
  *     field: name · size of the vector × 2 + 1 if deleted u8 · dot · the deletion's dot, or the value · the vector's dots
- *     dot:   the actor's position × 2 + 1 if the stamp follows the previous dot's · otherwise the stamp f64
+ *     dot:   the actor's position × 2 + 1 if the stamp follows the previous one · otherwise the stamp f64
  *
- * Other numbers are varints, and names and values begin with their length. The map's own dot only identifies its content, and is never
- * below a field's.
+ * A deletion's dot follows that of the previous deletion, so that deleting all fields hardly enlarges the map. Other
+ * numbers are varints, and names and values begin with their length. The map's own dot only identifies its content, and
+ * is never below a field's.
  */
 import type { ActorIndex, Actors } from '../../cluster/clocks/actors.ts';
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
@@ -28,13 +29,18 @@ export interface FieldMap {
   readonly isPromoted: boolean;
 }
 
-/** A larger map is promoted, because each write replicates all of it. Deleted fields count. */
+/** Limits on the fields, and on their names and values, because each write replicates the whole map. Deleted ones count. */
 export const MAX_MAPPED_FIELDS = 32;
 export const MAX_MAP_BYTES = 1_024;
 
 const FLAGS_AT = 8;
 const PROMOTED = 1;
 const HAS_LIVE_FIELD = 2;
+
+/** The stamp that the next dot may follow. */
+interface Sequence {
+  previous: Stamp;
+}
 
 const body = new ByteWriter();
 const out = new ByteWriter();
@@ -43,12 +49,13 @@ export function encodeFieldMap(actors: Actors, { fields, isPromoted }: FieldMap)
   let oldest = Number.POSITIVE_INFINITY;
   for (const { dot } of fields) oldest = Math.min(oldest, dot.stamp);
   const writers: ActorIndex[] = [];
-  let previous = oldest - 1;
-  const writeDot = (actor: ActorIndex, stamp: Stamp): void => {
+  const [writes, deletions] = [{ previous: oldest - 1 }, { previous: oldest - 1 }];
+  const writeDot = (actor: ActorIndex, stamp: Stamp, sequence: Sequence = writes): void => {
     if (!writers.includes(actor)) writers.push(actor);
-    body.varint(2 * writers.indexOf(actor) + (stamp === previous + 1 ? 1 : 0));
-    if (stamp !== previous + 1) body.f64(stamp);
-    previous = stamp;
+    const follows = stamp === sequence.previous + 1;
+    body.varint(2 * writers.indexOf(actor) + (follows ? 1 : 0));
+    if (!follows) body.f64(stamp);
+    sequence.previous = stamp;
   };
   let flags = isPromoted ? PROMOTED : 0;
   body.reset();
@@ -56,7 +63,7 @@ export function encodeFieldMap(actors: Actors, { fields, isPromoted }: FieldMap)
     writeBytes(name);
     body.u8(2 * vector.size + (value === undefined ? 1 : 0));
     writeDot(dot.actor, dot.stamp);
-    if (value === undefined) writeDot(expiry!.dot.actor, expiry!.dot.stamp);
+    if (value === undefined) writeDot(expiry!.dot.actor, expiry!.dot.stamp, deletions);
     else writeBytes(value);
     if (value !== undefined) flags |= HAS_LIVE_FIELD;
     if (vector.size > 0) for (const [actor, stamp] of vector) writeDot(actor, stamp);
@@ -78,25 +85,26 @@ function writeBytes(bytes: Uint8Array): void {
 /** The names and values are views of `value`. @throws MalformedMessageError */
 export function decodeFieldMap(actors: Actors, value: Buffer): FieldMap {
   const input = readerOf(value);
-  let previous = input.f64() - 1;
+  const oldest = input.f64();
+  const [writes, deletions] = [{ previous: oldest - 1 }, { previous: oldest - 1 }];
   const isPromoted = (input.u8() & PROMOTED) !== 0;
   const writers: ActorIndex[] = [];
   for (let left = input.varint(); left > 0; left--) writers.push(actors.intern(input.latin1()));
-  const readDot = (): Dot => {
+  const readDot = (sequence: Sequence = writes): Dot => {
     const tag = input.varint();
     const actor = writers[tag >>> 1];
     if (actor === undefined) throw new MalformedMessageError('Cannot read a field map: a dot has no actor');
-    previous = tag & 1 ? previous + 1 : input.f64();
-    return { actor, stamp: previous };
+    sequence.previous = tag & 1 ? sequence.previous + 1 : input.f64();
+    return { actor, stamp: sequence.previous };
   };
   const readVector = (size: number): Map<ActorIndex, Stamp> =>
-    new Map(Array.from({ length: size }, readDot).map(({ actor, stamp }) => [actor, stamp]));
+    new Map(Array.from({ length: size }, () => readDot()).map(({ actor, stamp }) => [actor, stamp]));
   const fields: MappedField[] = [];
   while (input.remaining > 0) {
     const name = input.raw(input.varint());
     const shape = input.u8();
     const dot = readDot();
-    const expiry = shape & 1 ? { dot: readDot(), atMs: DELETED } : undefined;
+    const expiry = shape & 1 ? { dot: readDot(deletions), atMs: DELETED } : undefined;
     const fieldValue = expiry === undefined ? input.raw(input.varint()) : undefined;
     fields.push({ name, dot, value: fieldValue, expiry, vector: shape < 2 ? EMPTY_VECTOR : readVector(shape >> 1) });
   }

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { isFieldMapKey } from '../../../src/lib/field-key.ts';
+import { fieldMapKeyOf, isFieldMapKey } from '../../../src/lib/field-key.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
 import { FieldMaps } from '../../../src/storage/field-maps.ts';
 import { MAX_MAP_BYTES, MAX_MAPPED_FIELDS } from '../../../src/storage/records/field-map.ts';
@@ -120,6 +121,54 @@ describe('A small collection in an eventual keyspace', () => {
       nodes.client('n1', 'HSET h a 1 b 2');
       expect(recordCounts(nodes)).toEqual([2]);
     }
+  });
+});
+
+describe('The largest small collection', () => {
+  const members = (length: number): string =>
+    Array.from({ length: MAX_MAPPED_FIELDS }, (_, i) => String(i).padStart(length, '0')).join(' ');
+  const LONG = MAX_MAP_BYTES / MAX_MAPPED_FIELDS - 1;
+
+  it.for([
+    [2, 'DEL s'],
+    [LONG, 'DEL s'],
+    [LONG, `SREM s ${members(LONG)}`],
+    [LONG, 'EXPIRE s 1000'],
+    [LONG, 'PEXPIRE s 1'],
+  ] as const)('of members with %d bytes hardly grows through %s, while a member is down', ([length, line]) => {
+    const nodes = new CrdtNodes();
+    const client = nodes.client('n1', `SADD s ${members(length)}`);
+    const mapBytes = (): number => {
+      const { store } = storedKeyspace(nodes.node('n2'), 0)!;
+      const mapKey = fieldMapKeyOf(Buffer.from('s'));
+      return store.records.valueLength(store.find(slotOf(Buffer.from('s')), store.hashOf(mapKey), mapKey));
+    };
+    const before = mapBytes();
+    nodes.crash('n3');
+    client.call(line);
+    nodes.advance(1_000);
+    expect(storedKeyspace(nodes.node('n2'), 0)!.store.accounts.recordCount).toBeLessThanOrEqual(2);
+    expect(mapBytes() - before).toBeLessThan(40);
+  });
+
+  it('stays one record if concurrent writes exceed the limit, until the next write', () => {
+    const nodes = new CrdtNodes();
+    nodes.whileCut(0, (most, alone) => {
+      most.call(`SADD s ${members(2)}`);
+      alone.call(`SADD s ${members(3)}`);
+    });
+    expect([recordCounts(nodes), nodes.replies(0, 'SCARD s')]).toEqual([[1], [`:${2 * MAX_MAPPED_FIELDS}`]]);
+    nodes.client('n1', 'SADD s more');
+    expect(recordCounts(nodes)).toEqual([2 * MAX_MAPPED_FIELDS + 2]);
+  });
+
+  it('is not promoted by an expiry while memory is full', () => {
+    const nodes = new CrdtNodes(1, { keyspaces: [{ ...EVENTUAL, maxMemoryBytes: 20_000 }] });
+    const client = nodes.client('n1', 'HSET h a 1 b 2', 'HSET promoted a 1', 'HINCRBY promoted b 1');
+    for (let i = 0; client.call(`SET k${i} 1`) === '+OK'; i++);
+    expect(client.call('HEXPIRE h 100 FIELDS 1 a')).toMatch(/^-OOM /);
+    expect(client.call('HTTL h FIELDS 1 a')).toBe('*1 :-1');
+    expect(client.pipeline(['HEXPIRE promoted 100 FIELDS 1 a', 'EXPIRE h 100', 'HDEL h a'])).toBe('*1 :1 :1 :1');
   });
 });
 

@@ -16,7 +16,7 @@ import {
   writtenField,
 } from '../../../storage/records/field-map.ts';
 import { DELETED, NEVER } from '../../../storage/records/record.ts';
-import type { RecordChange } from '../../crdt/record-changes.ts';
+import { bytesAddedBy, type RecordChange } from '../../crdt/record-changes.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 
@@ -43,15 +43,33 @@ export function* writesOf(
   const usesMaps = policy.policy === 'eventual' && !policy.sloppy && context.allSupport('transactions');
   if (!usesMaps) return yield* changes;
   const isOrdered = placement.needOf(need) > 1;
-  for (let start = 0, end = 0; start < changes.length; start = end) {
-    end = endOfCollection(changes, start);
-    const ofKey = changes.slice(start, end);
+  for (const ofKey of byCollection(changes)) {
     const key = clientKeyOf(ofKey[0]!.key);
     const isMapped = key !== ofKey[0]!.key && fitMap(ofKey, isOrdered);
     const held = isMapped ? mapToWrite(context, keyspace, slot, key) : undefined;
-    if (held === undefined) yield* ofKey;
+    if (held === undefined || outgrows(held, ofKey)) yield* ofKey;
     else yield { key: fieldMapKeyOf(key), mutation: nextVersion(context, held, ofKey) };
   }
+}
+
+/**
+ * The bytes of keys and values that changes of expiries store by promoting maps; undefined if they promote none. No
+ * deletion promotes a map.
+ */
+export function bytesPromotedBy(
+  { store, placement }: Keyspace,
+  slot: number,
+  changes: readonly RecordChange[],
+  need: ReplicaCount,
+): number | undefined {
+  let bytes: number | undefined;
+  for (const ofKey of byCollection(changes)) {
+    const { key } = ofKey[0]!;
+    if (!isFieldKey(key) || fitMap(ofKey, placement.needOf(need) > 1)) continue;
+    for (const field of store.fieldMaps.fieldsOf(slot, clientKeyOf(key)) ?? [])
+      bytes = (bytes ?? 0) + key.length + contentBytesOf(field);
+  }
+  return bytes;
 }
 
 /** The fields of the key's map; undefined if it has, or is to get, a record per field. */
@@ -66,14 +84,15 @@ function mapToWrite(
   return peers.every(peer => peer.isSelf || peer.alive) ? [] : undefined;
 }
 
-/** The end of the consecutive changes of one collection's records. A change of a string stands alone. */
-function endOfCollection(changes: readonly RecordChange[], start: number): number {
-  const first = changes[start]!.key;
-  const key = asBuffer(clientKeyOf(first));
-  const isOfKey = (other: Uint8Array): boolean => isFieldKey(other) && key.equals(clientKeyOf(other));
-  let end = start + 1;
-  if (isFieldKey(first)) while (end < changes.length && isOfKey(changes[end]!.key)) end++;
-  return end;
+/** Groups the consecutive changes of one collection's records. A change of a string stands alone. */
+function* byCollection(changes: readonly RecordChange[]): Generator<readonly RecordChange[], void> {
+  for (let start = 0, end = 1; start < changes.length; start = end++) {
+    const first = changes[start]!.key;
+    const key = asBuffer(clientKeyOf(first));
+    const isOfKey = (other: Uint8Array): boolean => isFieldKey(other) && key.equals(clientKeyOf(other));
+    if (isFieldKey(first)) while (end < changes.length && isOfKey(changes[end]!.key)) end++;
+    yield changes.slice(start, end);
+  }
 }
 
 /**
@@ -81,18 +100,30 @@ function endOfCollection(changes: readonly RecordChange[], start: number): numbe
  * replicas.
  */
 function fitMap(changes: readonly RecordChange[], isOrdered: boolean): boolean {
-  const fits = ({ mutation }: RecordChange): boolean =>
+  return changes.every(({ mutation }) =>
     mutation.kind === 'set'
       ? mutation.expiry === NEVER && !isOrdered
-      : mutation.kind === 'expire' && mutation.atMs === DELETED;
-  return changes.length <= 2 * MAX_MAPPED_FIELDS && changes.every(fits) && contentBytesOf(changes) <= MAX_MAP_BYTES;
+      : mutation.kind === 'expire' && mutation.atMs === DELETED,
+  );
 }
 
-function contentBytesOf(changes: readonly RecordChange[]): number {
-  let bytes = 0;
-  for (const { key, mutation } of changes)
-    if (mutation.kind === 'set') bytes += nameIn(key).length + mutation.value.length;
-  return bytes;
+/** Deletions and the key's expiry never outgrow a map, because no limit on memory or disk space refuses them. */
+function outgrows(held: readonly MappedField[], changes: readonly RecordChange[]): boolean {
+  if (bytesAddedBy(changes) === undefined) return false;
+  let count = held.length;
+  let bytes = held.reduce((sum, field) => sum + contentBytesOf(field), 0);
+  for (const { key, mutation } of changes) {
+    const name = nameIn(key);
+    const replaced = held[indexOfField(held, name)];
+    if (replaced === undefined && ++count > MAX_MAPPED_FIELDS) return true;
+    if (replaced !== undefined) bytes -= contentBytesOf(replaced);
+    bytes += name.length + (mutation.kind === 'set' ? mutation.value.length : 0);
+  }
+  return bytes > MAX_MAP_BYTES;
+}
+
+function contentBytesOf({ name, value }: MappedField): number {
+  return name.length + (value?.length ?? 0);
 }
 
 /** Timestamps the changes, and applies them to a copy of the map's fields. */
