@@ -130,12 +130,12 @@ describe('The largest small collection', () => {
   const LONG = MAX_MAP_BYTES / MAX_MAPPED_FIELDS - 1;
 
   it.for([
-    [2, 'DEL s'],
-    [LONG, 'DEL s'],
-    [LONG, `SREM s ${members(LONG)}`],
-    [LONG, 'EXPIRE s 1000'],
-    [LONG, 'PEXPIRE s 1'],
-  ] as const)('of members with %d bytes hardly grows through %s, while a member is down', ([length, line]) => {
+    [2, 'DEL', ''],
+    [LONG, 'DEL', ''],
+    [LONG, 'SREM', members(LONG)],
+    [LONG, 'EXPIRE', '1000'],
+    [LONG, 'PEXPIRE', '1'],
+  ] as const)('of members with %d bytes hardly grows through %s, while a member is down', ([length, name, args]) => {
     const nodes = new CrdtNodes();
     const client = nodes.client('n1', `SADD s ${members(length)}`);
     const mapBytes = (): number => {
@@ -145,7 +145,7 @@ describe('The largest small collection', () => {
     };
     const before = mapBytes();
     nodes.crash('n3');
-    client.call(line);
+    expect(client.call(`${name} s ${args}`.trim())).toMatch(/^:[1-9]/);
     nodes.advance(1_000);
     expect(storedKeyspace(nodes.node('n2'), 0)!.store.accounts.recordCount).toBeLessThanOrEqual(2);
     expect(mapBytes() - before).toBeLessThan(40);
