@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import { fieldMapKeyOf, isFieldMapKey } from '../../../src/lib/field-key.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
@@ -161,6 +162,42 @@ describe('The largest small collection', () => {
     nodes.client('n1', 'SADD s more');
     expect(recordCounts(nodes)).toEqual([2 * MAX_MAPPED_FIELDS + 2]);
   });
+
+  it('stays one record with a TTL, but not with a register for each of many lifetimes', SLOW, () => {
+    const nodes = new CrdtNodes();
+    const client = nodes.client('n1', `HSET h ${pairs(MAX_MAPPED_FIELDS)}`, 'EXPIRE h 1000', 'HSET h f1 new');
+    expect(recordCounts(nodes)).toEqual([1]);
+    const { fieldMaps } = storedKeyspace(nodes.node('n1'), 0)!.store;
+    const key = Buffer.from('limiter');
+    for (let i = 0; i < MAX_MAPPED_FIELDS + 8; i++) {
+      client.pipeline(['HSET limiter a 1', 'PEXPIRE limiter 900']);
+      nodes.advance(1_000);
+      expect(fieldMaps.fieldsOf(slotOf(key), key)?.length ?? 0).toBeLessThanOrEqual(MAX_MAPPED_FIELDS + 2);
+    }
+  });
+
+  it('is not promoted by a deletion or its TTL after the keyspace has become sloppy', () => {
+    const keyspaces: KeyspacePolicy[] = [{ ...EVENTUAL, durability: 'sync' }];
+    const nodes = new CrdtNodes(3, { keyspaces });
+    nodes.client('n1', 'HSET h a 1 b 2');
+    keyspaces[0] = { ...keyspaces[0]!, sloppy: true };
+    nodes.restartAll();
+    nodes.client('n1', 'HDEL h a', 'EXPIRE h 1000');
+    expect([recordCounts(nodes), nodes.replies(0, 'HGETALL h')]).toEqual([[1], ['b 2']]);
+    nodes.client('n1', 'HSET h c 3');
+    expect(recordCounts(nodes)).toEqual([5]);
+  });
+
+  it.for(['HEXPIRE h 100 FIELDS 1 f1', 'HINCRBY h n 1', 'HSET h more 1'])(
+    'is charged for its promotion by %s',
+    line => {
+      const key = `{h}${'k'.repeat(1_000)}`;
+      const nodes = new CrdtNodes(1, { keyspaces: [{ ...EVENTUAL, maxMemoryBytes: 50_000 }] });
+      const client = nodes.client('n1', `HSET ${key} ${pairs(MAX_MAPPED_FIELDS)}`, `SET filler ${'v'.repeat(25_000)}`);
+      expect(client.pipeline(['MULTI', 'SET {h} 1', line.replace(' h ', ` ${key} `), 'EXEC'])).toContain('-OOM ');
+      expect([recordCounts(nodes), client.call(`HSET ${key} f1 new`)]).toEqual([[2], ':0']);
+    },
+  );
 
   it('is not promoted by an expiry while memory is full', () => {
     const nodes = new CrdtNodes(1, { keyspaces: [{ ...EVENTUAL, maxMemoryBytes: 20_000 }] });

@@ -16,7 +16,8 @@ import {
   writtenField,
 } from '../../../storage/records/field-map.ts';
 import { DELETED, NEVER } from '../../../storage/records/record.ts';
-import { bytesAddedBy, type RecordChange } from '../../crdt/record-changes.ts';
+import { EXPIRY_NAME } from '../../crdt/field-names.ts';
+import { bytesAddedBy, isRewrite, type RecordChange } from '../../crdt/record-changes.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 
@@ -38,50 +39,57 @@ export function* writesOf(
   changes: readonly RecordChange[],
   need: ReplicaCount,
 ): Generator<RecordWrite, void> {
-  const { policy, placement } = keyspace;
-  // A fallback replica could not promote a map, since it lacks the key's other records.
-  const usesMaps = policy.policy === 'eventual' && !policy.sloppy && context.allSupport('transactions');
-  if (!usesMaps) return yield* changes;
-  const isOrdered = placement.needOf(need) > 1;
+  if (!usesMaps(context, keyspace) && !keyspace.store.records.hasFieldMaps) return yield* changes;
   for (const ofKey of byCollection(changes)) {
-    const key = clientKeyOf(ofKey[0]!.key);
-    const isMapped = key !== ofKey[0]!.key && fitMap(ofKey, isOrdered);
-    const held = isMapped ? mapToWrite(context, keyspace, slot, key) : undefined;
-    if (held === undefined || outgrows(held, ofKey)) yield* ofKey;
-    else yield { key: fieldMapKeyOf(key), mutation: nextVersion(context, held, ofKey) };
+    const held = mapToWrite(context, keyspace, slot, ofKey, need);
+    if (held === undefined) yield* ofKey;
+    else yield { key: fieldMapKeyOf(clientKeyOf(ofKey[0]!.key)), mutation: nextVersion(context, held, ofKey) };
   }
 }
 
-/**
- * The bytes of keys and values that changes of expiries store by promoting maps; undefined if they promote none. No
- * deletion promotes a map.
- */
-export function bytesPromotedBy(
-  { store, placement }: Keyspace,
+/** Like `bytesAddedBy`, but including the copies of the maps that the changes promote. */
+export function bytesWithPromotions(
+  context: ReplicationContext,
+  keyspace: Keyspace,
   slot: number,
   changes: readonly RecordChange[],
   need: ReplicaCount,
 ): number | undefined {
-  let bytes: number | undefined;
-  for (const ofKey of byCollection(changes)) {
+  const { records, fieldMaps } = keyspace.store;
+  let bytes = bytesAddedBy(changes);
+  for (const ofKey of records.hasFieldMaps ? byCollection(changes) : []) {
     const { key } = ofKey[0]!;
-    if (!isFieldKey(key) || fitMap(ofKey, placement.needOf(need) > 1)) continue;
-    for (const field of store.fieldMaps.fieldsOf(slot, clientKeyOf(key)) ?? [])
+    if (!isFieldKey(key) || mapToWrite(context, keyspace, slot, ofKey, need) !== undefined) continue;
+    for (const field of fieldMaps.fieldsOf(slot, clientKeyOf(key)) ?? [])
       bytes = (bytes ?? 0) + key.length + contentBytesOf(field);
   }
   return bytes;
 }
 
-/** The fields of the key's map; undefined if it has, or is to get, a record per field. */
+/** A fallback replica could not promote a map, since it lacks the key's other records. */
+function usesMaps(context: ReplicationContext, { policy }: Keyspace): boolean {
+  return policy.policy === 'eventual' && !policy.sloppy && context.allSupport('transactions');
+}
+
+/** The fields of the map that takes these changes of one key; undefined if they are records of their own. */
 function mapToWrite(
-  { peers }: ReplicationContext,
-  { store, collections }: Keyspace,
+  context: ReplicationContext,
+  keyspace: Keyspace,
   slot: number,
-  key: Uint8Array,
+  changes: readonly RecordChange[],
+  need: ReplicaCount,
 ): readonly MappedField[] | undefined {
-  if (collections.has(slot, key)) return store.fieldMaps.fieldsOf(slot, key);
+  const { store, collections, placement } = keyspace;
+  if (!isFieldKey(changes[0]!.key) || !fitMap(changes, placement.needOf(need) > 1)) return undefined;
+  const key = clientKeyOf(changes[0]!.key);
+  const isNew = !collections.has(slot, key);
   // A promoted map waits for all members like a tombstone, so new ones could double the memory during an outage.
-  return peers.every(peer => peer.isSelf || peer.alive) ? [] : undefined;
+  if (isNew && context.peers.some(peer => !peer.isSelf && !peer.alive)) return undefined;
+  const held = isNew ? [] : store.fieldMaps.fieldsOf(slot, key);
+  if (held === undefined) return undefined;
+  // A full node accepts these, so they must not promote.
+  if (!isNew && changes.every(isRewrite)) return held;
+  return usesMaps(context, keyspace) && !outgrows(held, changes) ? held : undefined;
 }
 
 /** Groups the consecutive changes of one collection's records. A change of a string stands alone. */
@@ -107,16 +115,16 @@ function fitMap(changes: readonly RecordChange[], isOrdered: boolean): boolean {
   );
 }
 
-/** Deletions and the key's expiry never outgrow a map, because no limit on memory or disk space refuses them. */
 function outgrows(held: readonly MappedField[], changes: readonly RecordChange[]): boolean {
-  if (bytesAddedBy(changes) === undefined) return false;
-  let count = held.length;
+  // The key's first expiry register does not count as a field.
+  let count = held.length - (indexOfField(held, EXPIRY_NAME) < 0 ? 0 : 1);
   let bytes = held.reduce((sum, field) => sum + contentBytesOf(field), 0);
   for (const { key, mutation } of changes) {
     const name = nameIn(key);
     const replaced = held[indexOfField(held, name)];
-    if (replaced === undefined && ++count > MAX_MAPPED_FIELDS) return true;
     if (replaced !== undefined) bytes -= contentBytesOf(replaced);
+    else if (!EXPIRY_NAME.equals(name)) count++;
+    if (count > MAX_MAPPED_FIELDS) return true;
     bytes += name.length + (mutation.kind === 'set' ? mutation.value.length : 0);
   }
   return bytes > MAX_MAP_BYTES;

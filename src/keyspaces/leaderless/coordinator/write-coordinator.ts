@@ -9,7 +9,7 @@ import { inFrontOf, isFailure, type Outcome, type OutcomeSink, WRITTEN } from '.
 import { withReset } from '../../../storage/records/record.ts';
 import { stampOf } from '../../../storage/records/versions.ts';
 import { fieldsMs } from '../../crdt/limits.ts';
-import { bytesAddedBy, type RecordChange } from '../../crdt/record-changes.ts';
+import type { RecordChange } from '../../crdt/record-changes.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import { refusalOfRewrites } from '../../space-waits.ts';
 import type { Replicated, UnobservedWrites } from '../../wire/replica-messages.ts';
@@ -19,7 +19,7 @@ import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { WriteQuorum } from '../keyspace/write-quorum.ts';
 import { FieldAcks } from './field-acks.ts';
-import { bytesPromotedBy, writesOf } from './map-writes.ts';
+import { bytesWithPromotions, writesOf } from './map-writes.ts';
 import { PendingWrite } from './pending-write.ts';
 import type { Replicator } from './replicator.ts';
 import { WriteAdmission } from './write-admission.ts';
@@ -139,7 +139,7 @@ export class WriteCoordinator {
   ): void {
     const last = changes.at(-1);
     if (last === undefined) return sink.complete(outcome);
-    const bytes = bytesAddedBy(changes) ?? bytesPromotedBy(keyspace, slot, changes, need);
+    const bytes = bytesWithPromotions(this.#context, keyspace, slot, changes, need);
     const refusal =
       this.#admission.memoryRefusal(keyspace, slot, bytes) ??
       this.#admission.refusal(keyspace, slot, last.key, last.mutation, need, changes.length) ??

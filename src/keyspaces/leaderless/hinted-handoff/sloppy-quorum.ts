@@ -1,4 +1,5 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
+import { isFieldMapKey } from '../../../lib/field-key.ts';
 import type { StoredRecord } from '../../../storage/records/record.ts';
 import { FallbackRequest } from '../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -62,7 +63,8 @@ export class SloppyQuorum {
 
   /** Sends the version to the fallback replicas that have not responded, to hold for the replicas that lack it. */
   send(write: WriteToKeep, id: number): void {
-    if (write.fallbacks === 0) return;
+    // A fallback replica could not promote a map. There are some if the keyspace has not always been sloppy.
+    if (write.fallbacks === 0 || isFieldMapKey(write.key)) return;
     const { keyspace, slot, key } = write;
     const { record, answered } = write.attempt;
     const { length } = keyspace.placement.writersOf(slot);
