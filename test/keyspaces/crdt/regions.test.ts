@@ -14,7 +14,10 @@ const TYPES = {
   set: { set: 'SADD $k $f', add: 'SADD $k $f', delete: 'SREM $k $f', read: 'SISMEMBER $k $f' },
 } as const;
 
-/** `small` stays a field map. `growing` exceeds its size only when the regions merge, and `counted` is promoted by one. */
+/**
+ * `small` stays a field map. `growing` exceeds its size when the regions merge, and is promoted by the next write.
+ * `counted` is promoted by one region.
+ */
 const KEYS = (['hash', 'zset', 'set'] as const).flatMap(type =>
   ['small', 'growing', 'counted', 'expiring'].map(kind => ({ type, kind, name: `${kind}:${type}` })),
 );
@@ -78,6 +81,8 @@ it.each(Array.from({ length: seedCount(50, 1) }, (_, i) => i + 1))(
     }
     nodes.heal('a');
     nodes.advance(30_000);
+    for (const key of KEYS.filter(({ kind }) => kind === 'growing')) write('b1', sides.b, key, 'last', 'set');
+    nodes.advance(1_000);
 
     for (const node of nodes.nodes.keys()) {
       for (const id of new Set([...sides.a.keys(), ...sides.b.keys()])) {
