@@ -3,6 +3,7 @@ import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { Sequence } from '../../types/dataset/compact-list.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { Meter, VALUE_UNITS } from '../../types/dataset/meter.ts';
 import { Document, JSON_TYPE_NAME, openJsonChunks } from '../../types/json/document.ts';
 import { childOf, select } from '../../types/json/path/select.ts';
@@ -106,8 +107,8 @@ function* get(context: DatasetContext, meter: Meter): Steps<void> {
   const { exists, root } = new Document(keys, args[1]!, meter);
   if (!exists) return reply.nullBulk();
   if (format === 'text') {
-    const text = yield* textAt(root, paths);
-    return reply.bulk(layout === undefined ? text : yield* prettyPrint(text, layout, meter));
+    const text = yield* textAt(keys, root, paths);
+    return reply.bulk(layout === undefined ? text : yield* prettyPrint(keys, text, layout, meter));
   }
   reply.array(paths.length);
   for (const { path } of paths) {
@@ -118,15 +119,15 @@ function* get(context: DatasetContext, meter: Meter): Steps<void> {
 }
 
 /** Several paths give an object, with each path as the name of its result. */
-function* textAt(root: JsonNode, paths: GetOptions['paths']): Steps<Buffer> {
+function* textAt(keys: DatasetKeys, root: JsonNode, paths: GetOptions['paths']): Steps<Buffer> {
   const isLegacy = paths.every(({ path }) => path.isLegacy);
   const out = root.text.meter.writer(FIRST_CAPACITY);
-  if (paths.length === 1) yield* writeText(out, yield* select(root, paths[0]!.path.segments), isLegacy);
+  if (paths.length === 1) yield* writeText(keys, out, yield* select(root, paths[0]!.path.segments), isLegacy);
   else {
     for (const [name, path] of new Map(paths.map(({ argument, path }) => [argument.toString(), path]))) {
       out.u8(out.length === 0 ? OPEN_OBJECT : COMMA);
       out.raw(Buffer.from(`${JSON.stringify(name)}:`));
-      yield* writeText(out, yield* select(root, path.segments), isLegacy);
+      yield* writeText(keys, out, yield* select(root, path.segments), isLegacy);
     }
     out.u8(CLOSE_OBJECT);
   }
@@ -134,12 +135,12 @@ function* textAt(root: JsonNode, paths: GetOptions['paths']): Steps<Buffer> {
 }
 
 /** Writes an array of the values, or the first one for a legacy path. */
-function* writeText(out: ByteWriter, nodes: Sequence<JsonNode>, isLegacy: boolean): Steps<void> {
+function* writeText(keys: DatasetKeys, out: ByteWriter, nodes: Sequence<JsonNode>, isLegacy: boolean): Steps<void> {
   if (!isLegacy) out.u8(OPEN_ARRAY);
   else if (nodes.length === 0) throw new CommandError(NO_PATH);
   for (let i = 0; i < (isLegacy ? 1 : nodes.length); i++) {
     const { text, start, end } = nodes.at(i)!;
-    checkReplySize(out.length + end - start);
+    checkReplySize(keys, out.length + end - start);
     if (i > 0) out.u8(COMMA);
     text.copyTo(out, start, end);
     if (text.meter.spend(VALUE_UNITS / 2)) yield;
@@ -164,7 +165,7 @@ const MGET: DatasetCommand = {
       if (nodes === undefined || (isLegacy && nodes.length === 0)) reply.nullBulk();
       else {
         const out = meter.writer(FIRST_CAPACITY);
-        yield* writeText(out, nodes, isLegacy);
+        yield* writeText(keys, out, nodes, isLegacy);
         reply.bulk(out.view());
       }
     }

@@ -1,6 +1,9 @@
+import { REPLY_COPIES } from '../../lib/copy-factors.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { type Meter, VALUE_UNITS } from '../../types/dataset/meter.ts';
 import { MAX_DOCUMENT_BYTES } from '../../types/json/limits.ts';
 import type { JsonNode, Scalar } from '../../types/json/text/json-node.ts';
@@ -11,9 +14,11 @@ import { keywordIn } from '../core/arguments.ts';
 /** Text is built in one buffer, which is copied as it grows. */
 const MAX_TEXT_REPLY_BYTES = 2 * MAX_DOCUMENT_BYTES;
 
-export function checkReplySize(bytes: number): void {
+/** Refuses a text while it grows. Otherwise it could fill all working memory before its reply is refused. */
+export function checkReplySize({ logVersion, memory }: DatasetKeys, bytes: number): void {
   if (bytes > MAX_TEXT_REPLY_BYTES)
     throw new CommandError(`ERR a JSON reply has at most ${MAX_TEXT_REPLY_BYTES} bytes`);
+  if (logVersion >= SINCE.earlyJsonRefusal) memory.require(REPLY_COPIES * bytes);
 }
 
 /** How to reply in RESP3: with text, with RESP3's types, or with those for scalars only. */
@@ -61,11 +66,16 @@ export function* writeValue(reply: ReplyWriter, node: JsonNode, format: ReplyFor
 export type Layout = Record<'indent' | 'newline' | 'space', Uint8Array>;
 
 /** Adds white space to canonical text. */
-export function* prettyPrint(text: Buffer, { indent, newline, space }: Layout, meter: Meter): Steps<Buffer> {
+export function* prettyPrint(
+  keys: DatasetKeys,
+  text: Buffer,
+  { indent, newline, space }: Layout,
+  meter: Meter,
+): Steps<Buffer> {
   const out = meter.writer(text.length);
   let depth = 0;
   const breakLine = (): void => {
-    checkReplySize(out.length + newline.length + depth * indent.length);
+    checkReplySize(keys, out.length + newline.length + depth * indent.length);
     out.raw(newline);
     if (indent.length > 0) for (let i = 0; i < depth; i++) out.raw(indent);
   };
@@ -82,7 +92,7 @@ export function* prettyPrint(text: Buffer, { indent, newline, space }: Layout, m
     at = end;
     if (byte === COMMA) breakLine();
     else if (byte === COLON) {
-      checkReplySize(out.length + space.length);
+      checkReplySize(keys, out.length + space.length);
       out.raw(space);
     } else if (isOpening(byte) && !isEmpty) {
       depth++;

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { StateMachine } from '../../../src/keyspaces/strong/state-machine/state-machine.ts';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { WorkingMemory } from '../../../src/lib/working-memory.ts';
@@ -98,6 +98,34 @@ describe('a command that needs more working memory than its entry allows', () =>
     'XAUTOCLAIM stream g new 1000 0',
   ])('runs on a part of the same key: %s', line => {
     expect(limited(machineFor(line), requestOf(line))).toBe(applyOn(machineFor(line), [requestOf(line)])[0]);
+  });
+});
+
+describe.each([
+  ['indentation', (size: number) => `JSON.GET doc INDENT ${'_'.repeat(size)}`],
+  ['repeated values', (size: number) => `JSON.GET doc $[${times(size, () => 0)}]`],
+])('a JSON reply with %s', (_, lineOf) => {
+  const limits = { totalBytes: 3_000_000, heapBytes: 1_000_000 };
+  const run = (size: number, version: 6 | 7) => {
+    const machine = testMachine();
+    applyOn(machine, [requestOf(`JSON.SET doc $ [[${times(3_000, () => 1)}]]`)], { version });
+    const allocate = vi.spyOn(Buffer, 'allocUnsafeSlow').mockClear();
+    const [reply] = applyOn(machine, [requestOf(lineOf(size))], { workingLimits: limits, version });
+    return { reply, largestBytes: Math.max(...allocate.mock.calls.map(([bytes]) => bytes)) };
+  };
+
+  it('is refused before it fills the working memory, from version 7 on', () => {
+    const [before, now] = [run(300, 6), run(300, 7)];
+    expect(now.reply).toMatch(OOM);
+    expect(before.largestBytes).toBeGreaterThan(limits.totalBytes / 2);
+    expect(now.largestBytes).toBeLessThan(limits.totalBytes / 2);
+  });
+
+  it('is refused at the same sizes in versions 6 and 7', () => {
+    const replies = (version: 6 | 7) => times(15, i => run(10 + 10 * i, version).reply!);
+    const now = replies(7);
+    expect(now).toEqual(replies(6));
+    expect(new Set(now.map(reply => reply[0]))).toEqual(new Set('$-'));
   });
 });
 
