@@ -1,4 +1,5 @@
 import { assert } from './assert.ts';
+import { free } from './own-bytes.ts';
 import { poison } from './poison.ts';
 
 /**
@@ -8,14 +9,19 @@ import { poison } from './poison.ts';
 export class ByteWriter {
   /** Called before the capacity grows by this many bytes. It may throw. */
   willGrow: ((bytes: number) => void) | undefined = undefined;
-  #bytes: Buffer;
+  readonly #isShortLived: boolean;
+  #bytes: Buffer<ArrayBuffer>;
   #view: DataView;
   #length = 0;
   /** Views by length, created when first needed: most messages are short and of few different lengths. */
   #views: (Buffer | undefined)[];
 
-  /** @param isShortLived takes the memory from Node's pool and caches no views, so that a writer is cheap to create. */
+  /**
+   * @param isShortLived takes the memory from Node's pool and caches no views, so that a writer is cheap to create. It
+   *   also frees large buffers as it outgrows them, so a view is valid only until the capacity grows.
+   */
   constructor(capacity = 4096, isShortLived = false) {
+    this.#isShortLived = isShortLived;
     this.#bytes = isShortLived ? Buffer.allocUnsafe(capacity) : Buffer.allocUnsafeSlow(capacity);
     this.#view = new DataView(this.#bytes.buffer, this.#bytes.byteOffset, capacity);
     this.#views = isShortLived ? [] : new Array<undefined>(MAX_VIEWED_BYTES).fill(undefined);
@@ -137,10 +143,11 @@ export class ByteWriter {
     this.willGrow?.(capacity - this.#bytes.length);
     const larger = Buffer.allocUnsafeSlow(capacity);
     this.#bytes.copy(larger, 0, 0, this.#length);
+    if (this.#isShortLived && this.#bytes.length >= MIN_FREED_BYTES) free(this.#bytes);
     this.#replace(larger);
   }
 
-  #replace(bytes: Buffer): void {
+  #replace(bytes: Buffer<ArrayBuffer>): void {
     this.#bytes = bytes;
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#views.fill(undefined);
@@ -150,6 +157,9 @@ export class ByteWriter {
 /** Up to these sizes a loop is faster than `TypedArray.set`, which needs a view for a part of the source. */
 const LOOP_WHOLE_BYTES = 12;
 const LOOP_PART_BYTES = 32;
+
+/** A smaller buffer may be a part of Node's pool. */
+const MIN_FREED_BYTES = 1 << 20;
 
 /** A larger buffer is released at the next `reset`. */
 const MAX_IDLE_BYTES = 4 << 20;

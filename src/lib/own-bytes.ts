@@ -38,6 +38,11 @@ export function ownCopy(bytes: Uint8Array): Buffer {
   return copy;
 }
 
+/** Frees memory by detaching its buffer. The garbage collector would wait until about 64 MiB accumulate. */
+export function free({ buffer }: Uint8Array<ArrayBuffer>): void {
+  buffer.transfer(0);
+}
+
 export const NO_BYTES: Buffer = Buffer.alloc(0);
 
 /** The class that `subarray` instantiates. Unlike `Buffer` itself, it takes the arguments of a typed array. */

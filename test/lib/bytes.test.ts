@@ -64,6 +64,19 @@ describe('ByteReader and ByteWriter', () => {
     expect(shown('four')).toBe('four');
   });
 
+  it.each([
+    ['short-lived', true, 0],
+    ['reused', false, 1 << 20],
+  ])('only a short-lived writer frees a large buffer that it outgrows: %s', (_, isShortLived, left) => {
+    const bytes = Buffer.alloc(1 << 20, 'abc');
+    const out = new ByteWriter(4, isShortLived);
+    out.raw(bytes);
+    const { buffer } = out.view();
+    out.raw(bytes);
+    expect(buffer.byteLength).toBe(left);
+    expect(out.view().equals(Buffer.concat([bytes, bytes]))).toBe(true);
+  });
+
   it('a count that the message is too short for is refused before memory is allocated', () => {
     const input = new ByteReader();
     input.open(Buffer.from('ffffffff00', 'hex'));

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { assert } from '../../lib/assert.ts';
-import { type BlockReader, BlockWriter, free } from '../disk/batch-block.ts';
+import { free } from '../../lib/own-bytes.ts';
+import { type BlockReader, BlockWriter } from '../disk/batch-block.ts';
 import { entriesOf } from '../disk/lsm/lsm-tree.ts';
 import { type LogPosition, readManifest, tablesOf } from '../disk/lsm/manifest.ts';
 import {

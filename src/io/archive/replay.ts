@@ -1,8 +1,9 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { assert } from '../../lib/assert.ts';
+import { free } from '../../lib/own-bytes.ts';
 import { writeBackup } from '../disk/backup-files.ts';
-import { type BlockReader, BlockWriter, type FilledBlock, free } from '../disk/batch-block.ts';
+import { type BlockReader, BlockWriter, type FilledBlock } from '../disk/batch-block.ts';
 import { compact, DEFAULT_POLICY } from '../disk/lsm/compaction.ts';
 import { LsmTree } from '../disk/lsm/lsm-tree.ts';
 import { timestampOf } from '../disk/wal/timestamp.ts';

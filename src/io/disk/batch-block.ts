@@ -1,3 +1,4 @@
+import { free } from '../../lib/own-bytes.ts';
 import type { DiskEntry } from '../../lib/ports/disk.ts';
 import { entryCrc } from './entry-crc.ts';
 
@@ -97,7 +98,10 @@ export class BlockWriter {
   #grow(minBytes: number): Block {
     const before = this.#block;
     const after = Buffer.allocUnsafeSlow(Math.max(this.#firstBytes, 2 * (before?.length ?? 0), minBytes)) as Block;
-    before?.copy(after, 0, 0, this.#length);
+    if (before !== undefined) {
+      before.copy(after, 0, 0, this.#length);
+      free(before);
+    }
     this.#block = after;
     return after;
   }
@@ -182,9 +186,4 @@ export class BlockReader implements DiskEntry {
     this.operation = 'damaged';
     this.bytes[this.at] = CODES.damaged;
   }
-}
-
-/** Frees memory by detaching its buffer. The garbage collector would wait until about 64 MiB accumulate. */
-export function free({ buffer }: Uint8Array<ArrayBuffer>): void {
-  buffer.transfer(0);
 }

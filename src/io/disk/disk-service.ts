@@ -1,5 +1,6 @@
+import { free } from '../../lib/own-bytes.ts';
 import type { DiskFailure } from '../../lib/ports/disk.ts';
-import { BlockWriter, type FilledBlock, free } from './batch-block.ts';
+import { BlockWriter, type FilledBlock } from './batch-block.ts';
 import { Compactor } from './compactor.ts';
 import { failureOf } from './disk-failure.ts';
 import type { ThreadMessage, ThreadRequest } from './disk-thread.ts';

@@ -1,7 +1,7 @@
 import { closeSync, openSync, rmSync, statSync, truncateSync, writeSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { BlockWriter } from '../../../src/io/disk/batch-block.ts';
+import { BlockReader, BlockWriter } from '../../../src/io/disk/batch-block.ts';
 import { type Batch, BatchWriter } from '../../../src/io/disk/batch-writer.ts';
 import { LoggedStore } from '../../../src/io/disk/logged-store.ts';
 import { LsmTree } from '../../../src/io/disk/lsm/lsm-tree.ts';
@@ -44,6 +44,17 @@ async function write(maxRecordBytes: number, ...batches: Record<string, number>[
   for (const lengths of batches) await log.appendLarge(batchOf(lengths), () => {}, maxRecordBytes);
   log.close();
 }
+
+it('A block that has been outgrown is freed at once', () => {
+  const writer = new BlockWriter();
+  const first = new Uint8Array(100);
+  writer.take(first);
+  writer.add('put', Buffer.from('a'), Buffer.from('small'));
+  writer.add('put', Buffer.from('b'), Buffer.alloc(100));
+  expect(first.buffer.detached).toBe(true);
+  const entry = new BlockReader(writer.take());
+  expect(entry.next() && String(entry.value)).toBe('small');
+});
 
 describe('A batch of several records', () => {
   /** With 14 bytes around each value, `a` takes one record of 100 bytes, and `b` and `c` together take three. */

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
-import { NO_BYTES } from '../../../lib/own-bytes.ts';
-import { BlockReader, CHECKSUM_BYTES, endOfEntry, free } from '../batch-block.ts';
+import { free, NO_BYTES } from '../../../lib/own-bytes.ts';
+import { BlockReader, CHECKSUM_BYTES, endOfEntry } from '../batch-block.ts';
 import { readInto } from '../blocking-files.ts';
 import { isUnreadable } from '../disk-failure.ts';
 import { bisect } from './bisect.ts';

@@ -16,7 +16,8 @@ import { closeSync, fdatasyncSync, openSync, rmSync, writeFileSync } from 'node:
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { assert } from '../../../lib/assert.ts';
-import { BlockReader, BlockWriter, CHECKSUM_BYTES, free } from '../batch-block.ts';
+import { free } from '../../../lib/own-bytes.ts';
+import { BlockReader, BlockWriter, CHECKSUM_BYTES } from '../batch-block.ts';
 import { exists, readInto, requireFile } from '../blocking-files.ts';
 import { StoreError } from '../disk-failure.ts';
 

@@ -1,7 +1,8 @@
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
+import { free } from '../../../lib/own-bytes.ts';
 import { isSmallContainer, isTightContainer } from '../../startup/small-container.ts';
-import { endOfEntry, type FilledBlock, free } from '../batch-block.ts';
+import { endOfEntry, type FilledBlock } from '../batch-block.ts';
 import { HAS_NEXT, HAS_PREVIOUS, RECORD_HEADER_BYTES, type Segment, segmentPath } from './wal-segment.ts';
 
 /*
