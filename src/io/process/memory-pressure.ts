@@ -5,24 +5,18 @@ import { memoryLimitBytes } from './memory-limit.ts';
 const CHECK_INTERVAL_MS = 50;
 /** The garbage that V8 lets pile up by itself, and the working memory of one more request. */
 const HEADROOM_BYTES = 224 << 20;
-/**
- * The growth that causes a collection is half of what is left to the limit, within these bounds. A request may begin
- * while all the memory of the last one is garbage, and then only that rest is available to it.
- */
-const [MIN_GROWTH_BYTES, MAX_GROWTH_BYTES] = [8 << 20, 32 << 20];
+const MIN_GROWTH_BYTES = 32 << 20;
 /** What was in use during a collection is usually garbage soon after. So close to the limit, a second one follows. */
 const CHECKS_TO_SECOND = 4;
 
 /** Decides when a process near its memory limit collects garbage: after each burst of growth, and never at a steady size. */
 export class MemoryPressure {
-  readonly #limitBytes: number;
   readonly #thresholdBytes: number;
   /** The least sizes since the last collection. */
   readonly #lowest = { residentBytes: Number.POSITIVE_INFINITY, allocatedBytes: Number.POSITIVE_INFINITY };
   #checksSinceGrowth = Number.POSITIVE_INFINITY;
 
   constructor(limitBytes: number) {
-    this.#limitBytes = limitBytes;
     this.#thresholdBytes = limitBytes - Math.min(HEADROOM_BYTES, limitBytes / 2);
   }
 
@@ -35,8 +29,7 @@ export class MemoryPressure {
   shouldCollect(residentBytes: number, allocatedBytes: number): boolean {
     const lowest = this.#lowest;
     const growth = Math.max(residentBytes - lowest.residentBytes, allocatedBytes - lowest.allocatedBytes);
-    const dueGrowth = Math.min(Math.max((this.#limitBytes - residentBytes) / 2, MIN_GROWTH_BYTES), MAX_GROWTH_BYTES);
-    const isDue = residentBytes > this.#thresholdBytes && growth > dueGrowth;
+    const isDue = residentBytes > this.#thresholdBytes && growth > MIN_GROWTH_BYTES;
     if (isDue || residentBytes < lowest.residentBytes) lowest.residentBytes = residentBytes;
     if (isDue || allocatedBytes < lowest.allocatedBytes) lowest.allocatedBytes = allocatedBytes;
     this.#checksSinceGrowth = isDue ? 0 : this.#checksSinceGrowth + 1;

@@ -14,12 +14,6 @@ it('It also collects while buffers that were allocated earlier become resident',
   expect([300, 320, 340, 360, 380].filter(mib => pressure.shouldCollect(mib << 20, 400 << 20))).toEqual([340, 380]);
 });
 
-it('It collects after ever less growth as it approaches the limit', () => {
-  const pressure = new MemoryPressure(512 << 20);
-  const sizes = [400, 420, 440, 460, 470, 480, 490, 495, 500, 505, 510];
-  expect(sizes.filter(mib => pressure.shouldCollect(mib << 20, 400 << 20))).toEqual([440, 470, 490, 500, 510]);
-});
-
 it('A collection has freed dead buffers when it returns', SLOW, () => {
   const buffers = Array.from({ length: 100 }, () => Buffer.alloc(2 << 20, 1));
   collectGarbage('regular');
