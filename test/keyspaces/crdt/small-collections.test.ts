@@ -188,6 +188,26 @@ describe('The largest small collection', () => {
     expect(recordCounts(nodes)).toEqual([5]);
   });
 
+  it.for([
+    ['HDEL h a', 'b 2'],
+    ['DEL h', ''],
+  ])('is promoted by %s if that needs a fallback replica', ([line, fields]) => {
+    const keyspaces: KeyspacePolicy[] = [{ ...EVENTUAL, durability: 'sync', replicas: 2 }];
+    const nodes = new CrdtNodes(3, { keyspaces });
+    const owners = storedKeyspace(nodes.node('n1'), 0)!.placement.replicasOf(slotOf(Buffer.from('h')));
+    const [stays, away] = owners.map(({ name }) => name);
+    nodes.client(stays!, 'HSET h a 1 b 2');
+    keyspaces[0] = { ...keyspaces[0]!, sloppy: true, write: 2 };
+    nodes.restartAll();
+    nodes.kill(away!);
+    nodes.advance(10_000);
+    expect(nodes.client(stays!).call(line!)).toBe(':1');
+    nodes.start(away!);
+    nodes.connect(away!);
+    nodes.advance(10_000);
+    expect(nodes.replies(0, 'HGETALL h')).toEqual([fields]);
+  });
+
   it.for(['HEXPIRE h 100 FIELDS 1 f1', 'HINCRBY h n 1', 'HSET h more 1'])(
     'is charged for its promotion by %s',
     line => {

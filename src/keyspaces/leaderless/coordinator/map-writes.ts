@@ -18,6 +18,7 @@ import {
 import { DELETED, NEVER } from '../../../storage/records/record.ts';
 import { EXPIRY_NAME } from '../../crdt/field-names.ts';
 import { bytesAddedBy, isRewrite, type RecordChange } from '../../crdt/record-changes.ts';
+import { expectedAcks } from '../hinted-handoff/sloppy-quorum.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 
@@ -79,8 +80,10 @@ function mapToWrite(
   changes: readonly RecordChange[],
   need: ReplicaCount,
 ): readonly MappedField[] | undefined {
-  const { store, collections, placement } = keyspace;
-  if (!isFieldKey(changes[0]!.key) || !fitMap(changes, placement.needOf(need) > 1)) return undefined;
+  const { store, collections, placement, policy } = keyspace;
+  const acks = placement.needOf(need);
+  if (!isFieldKey(changes[0]!.key) || !fitMap(changes, acks > 1)) return undefined;
+  if (policy.sloppy && expectedAcks(keyspace, slot) < acks) return undefined;
   const key = clientKeyOf(changes[0]!.key);
   const isNew = !collections.has(slot, key);
   // A promoted map waits for all members like a tombstone, so new ones could double the memory during an outage.

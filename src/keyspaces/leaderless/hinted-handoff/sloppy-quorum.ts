@@ -45,12 +45,7 @@ export class SloppyQuorum {
    * The number of fallback replicas to write to from the start, because too few replicas are expected to acknowledge.
    */
   missing(keyspace: Keyspace, slot: number, need: number): number {
-    if (!this.mayUseFallbacks(keyspace)) return 0;
-    const others = keyspace.placement
-      .replicasOf(slot)
-      .filter(peer => !peer.isSelf && peer.isResponsive && !peer.rebuilding);
-    const here = keyspace.rebuild.isPending(slot) ? 0 : 1;
-    return Math.max(0, need - others.length - here);
+    return this.mayUseFallbacks(keyspace) ? Math.max(0, need - expectedAcks(keyspace, slot)) : 0;
   }
 
   /** The bit of a fallback replica in `answered`, or −1. */
@@ -79,6 +74,12 @@ export class SloppyQuorum {
       if (this.#context.send(peer, message)) counters.standInsAsked++;
     }
   }
+}
+
+/** The number of the slot's replicas that are expected to acknowledge a write of this node. */
+export function expectedAcks({ placement, rebuild }: Keyspace, slot: number): number {
+  const others = placement.replicasOf(slot).filter(peer => !peer.isSelf && peer.isResponsive && !peer.rebuilding);
+  return others.length + (rebuild.isPending(slot) ? 0 : 1);
 }
 
 /** Bit i: writer i is another node and has not acknowledged the write. */
