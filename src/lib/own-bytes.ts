@@ -32,7 +32,7 @@ export function adopt(bytes: Uint8Array): Buffer {
 }
 
 /** A copy that shares its memory with nothing else. */
-export function ownCopy(bytes: Uint8Array): Buffer {
+export function ownCopy(bytes: Uint8Array): Buffer<ArrayBuffer> {
   const copy = Buffer.allocUnsafeSlow(bytes.length);
   copy.set(bytes);
   return copy;

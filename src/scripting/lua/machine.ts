@@ -2,7 +2,7 @@ import { assert } from '../../lib/assert.ts';
 import { ownCopy } from '../../lib/own-bytes.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { DEFAULT_BUFFER_LIMIT, Lua } from './lua.ts';
-import { type Image, type LuaMemory, PAGE_BYTES } from './memory-image.ts';
+import { freeImage, type Image, type LuaMemory, PAGE_BYTES } from './memory-image.ts';
 import { instantiateLua, isTrap, type LuaExports, releaseLua } from './wasm.ts';
 
 /** Takes its arguments from the stack. @returns the number of results pushed. */
@@ -118,8 +118,10 @@ export class LuaMachine {
 
   /** Compiles a script. @param steps the step limit. */
   check(chunk: Chunk, steps: number): ScriptOutcome {
-    const { steps: taken, ...compiled } = this.#compiled(chunk, steps);
-    return { steps: taken, error: 'error' in compiled ? compiled.error : undefined };
+    const image = this.#compiled(chunk, steps);
+    if ('error' in image) return image;
+    if (!isCacheable(image)) freeImage(image);
+    return { steps: image.steps, error: undefined };
   }
 
   /**
@@ -258,7 +260,7 @@ export class LuaMachine {
     const image = known?.source.equals(source) ? known : this.#compile(chunk, Math.min(steps, MAX_STEPS));
     if ('error' in image) return image;
     if (image.steps > steps) return { steps, error: TOO_LONG };
-    if (image !== this.#newest && sizeOf(image) <= MAX_IMAGE_BYTES) this.#keep(id, image);
+    if (image !== this.#newest && isCacheable(image)) this.#keep(id, image);
     return image;
   }
 
@@ -267,7 +269,11 @@ export class LuaMachine {
     this.#images.set(id, image);
     this.#imagesBytes += sizeOf(image);
     this.#newest = image;
-    while (this.#imagesBytes > MAX_IMAGES_BYTES) this.#evict(this.#images.keys().next().value!);
+    while (this.#imagesBytes > MAX_IMAGES_BYTES) {
+      const [oldestId, oldest] = this.#images.entries().next().value!;
+      this.#evict(oldestId);
+      freeImage(oldest);
+    }
   }
 
   #evict(id: string): void {
@@ -314,6 +320,7 @@ export class LuaMachine {
     const { exports, memory, lua, main, stack, functionCount } = instance;
     if (this.#functions.length > functionCount) this.#functions.length = functionCount;
     memory.restore(image);
+    if (!isCacheable(image)) freeImage(image);
     exports.fuel.value = MAX_STEPS;
     exports.depth.value = 0;
     exports.stackRestore(stack);
@@ -376,6 +383,11 @@ function reasonOf(error: unknown, { fuel }: LuaExports): string {
 
 function heapBytesOf({ memory, heapAt }: Instance): number {
   return memory.bytes.length - heapAt;
+}
+
+/** An image that is not cached serves one run. */
+function isCacheable(image: Image): boolean {
+  return sizeOf(image) <= MAX_IMAGE_BYTES;
 }
 
 function sizeOf({ heap }: Image): number {

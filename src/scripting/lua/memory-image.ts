@@ -11,7 +11,7 @@
  * reaching it.
  */
 
-import { ownCopy } from '../../lib/own-bytes.ts';
+import { free, ownCopy } from '../../lib/own-bytes.ts';
 
 export const CARD_BITS = 8;
 export const CARD_TABLE_AT = 1 << 16;
@@ -29,7 +29,7 @@ export interface WasmMemory {
 /** A copy of whole cards. */
 interface Region {
   readonly firstCard: number;
-  readonly bytes: Buffer;
+  readonly bytes: Buffer<ArrayBuffer>;
   /** By card: 1 if it may differ from the base image. */
   readonly marks: Uint8Array;
 }
@@ -41,6 +41,12 @@ interface Region {
 export interface Image {
   readonly data: Region;
   readonly heap: Region;
+}
+
+/** Frees an image that will not be restored again. It may be the current one, of which only the marks are needed. */
+export function freeImage({ data, heap }: Image): void {
+  free(data.bytes);
+  free(heap.bytes);
 }
 
 /** The memory of one Lua instance. */

@@ -1,9 +1,10 @@
 import { setImmediate } from 'node:timers/promises';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { meteredLua } from '../../../scripts/write-lua.ts';
 import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
 import { collectGarbage } from '../../../src/io/process/collect-garbage.ts';
 import { LuaMachine, type ScriptOutcome } from '../../../src/scripting/lua/machine.ts';
+import { LuaMemory } from '../../../src/scripting/lua/memory-image.ts';
 import { SLOW } from '../../support/long.ts';
 
 interface Outcome extends ScriptOutcome {
@@ -120,6 +121,24 @@ it('NaN looks the same, however far the engine has optimised the code', () => {
   const results = Array.from({ length: 100 }, () => run(lua, source));
   expect(new Set(results.map(result => JSON.stringify(result))).size).toBe(1);
   expect(JSON.stringify(results[0])).toContain('-nan -nan -nan -nan -nan -nan');
+});
+
+it.each([
+  ['evicted from the cache', 1_000, 0, 16 << 20],
+  ['too large for the cache', 3, 3 << 20, 0],
+])('A machine frees the images that are %s', SLOW, (_, count, commentBytes, maxKeptBytes) => {
+  const capture = vi.spyOn(LuaMemory.prototype, 'capture').mockClear();
+  const lua = machine();
+  const sourceOf = (i: number): string => `return ${i} --${'x'.repeat(commentBytes)}`;
+  // In the second round, the scripts have lost their images.
+  for (let i = 0; i < 2 * count; i++) {
+    const source = sourceOf(i % count);
+    expect(lua.check({ id: source, source: Buffer.from(source) }, STEPS).error).toBeUndefined();
+    expect(run(lua, source).result).toBe(String(i % count));
+  }
+  const keptBytes = capture.mock.results.reduce((sum, { value }) => sum + value.heap.bytes.length, 0);
+  capture.mockRestore();
+  expect(keptBytes).toBeLessThanOrEqual(maxKeptBytes);
 });
 
 it('A machine keeps no reference to the instance of a script that used much memory', SLOW, async () => {
