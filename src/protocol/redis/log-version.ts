@@ -84,6 +84,7 @@ export const SINCE = {
   minimalBacklens: 7, // Payloads may have the listpacks of Redis 8.8, and DUMP avoids those that it misreads.
   absoluteDeadlines: 7, // An expiry that is given as a Unix time keeps it when the clocks step.
   earlyJsonRefusal: 7, // JSON.GET and JSON.MGET stop as soon as their reply cannot fit into working memory.
+  earlyLibraryRefusal: 7, // FUNCTION RESTORE stops decompressing as soon as the libraries are too large.
 } as const satisfies Record<string, LogVersion>;
 
 /** The highest log version of a node with these features of the bus. */

@@ -10,15 +10,16 @@ import { Payload } from '../../protocol/rdb/payload.ts';
 import { RdbFormatError } from '../../protocol/rdb/rdb-error.ts';
 import { RdbInput } from '../../protocol/rdb/rdb-input.ts';
 import { RdbOutput } from '../../protocol/rdb/rdb-output.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { LF } from '../../protocol/resp/ascii.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { splitInlineArguments } from '../../protocol/resp/inline-arguments.ts';
-import { type CommandMemory, UNLIMITED_MEMORY } from '../../types/dataset/command-memory.ts';
+import type { CommandMemory } from '../../types/dataset/command-memory.ts';
 import { keysAndArguments } from '../scripts/call-arguments.ts';
 import type { Execution } from '../scripts/execution.ts';
 import { HEAP_BYTES_PER_SCRIPT } from '../scripts/script-cache.ts';
 import { writeFunctionStats } from './function-stats.ts';
-import { Libraries, type Library, type LibraryFunction } from './libraries.ts';
+import { Libraries, type Library, type LibraryFunction, MAX_LIBRARIES_BYTES, TOO_LARGE } from './libraries.ts';
 
 /** The pattern for library and function names. */
 const NAME = /^\w+$/;
@@ -225,16 +226,21 @@ export function payloadOf(libraries: readonly Library[]): Payload {
   return Payload.containing([output.view()]);
 }
 
-/** The code of each library. @throws CommandError if the payload contains anything else. */
-function codesIn(payload: Payload, logVersion: number, memory: CommandMemory = UNLIMITED_MEMORY): readonly Buffer[] {
+/** The code of each library. @throws CommandError if the payload contains anything else, or too much. */
+function codesIn(payload: Payload, logVersion: number, memory: CommandMemory): readonly Buffer[] {
   checkPayload(payload, logVersion);
   const input = new RdbInput(payload.value);
   const codes: Buffer[] = [];
+  let bytes = 0;
   try {
     while (input.remaining > 0) {
       if (input.u8() !== LIBRARY) throw new CommandError('ERR given type is not a function');
-      codes.push(input.string());
-      memory.hold(codes.at(-1)!.length);
+      const code = input.string();
+      codes.push(code);
+      bytes += code.length;
+      if (bytes > MAX_LIBRARIES_BYTES && logVersion >= SINCE.earlyLibraryRefusal)
+        throw new CommandError(`ERR ${TOO_LARGE}`);
+      memory.hold(code.length);
       memory.require(HEAP_BYTES_PER_SCRIPT * codes.length, 'heap');
     }
   } catch (error) {

@@ -55,8 +55,8 @@ export interface FoundFunction extends LibraryFunction {
   readonly library: Library;
 }
 
-const MAX_BYTES = 16 << 20;
-const TOO_LARGE = `the libraries have more than ${MAX_BYTES >> 20} MiB`;
+export const MAX_LIBRARIES_BYTES = 16 << 20;
+export const TOO_LARGE = `the libraries have more than ${MAX_LIBRARIES_BYTES >> 20} MiB`;
 
 /** A library's size in the replicated state. */
 function sizeOf({ code, functions }: Library): number {
@@ -104,7 +104,7 @@ export class Libraries {
     }
     const before = [...replaced].flatMap(name => this.get(name) ?? []);
     const sum = (of: readonly Library[]): number => of.reduce((bytes, library) => bytes + sizeOf(library), 0);
-    if (this.#bytes - sum(before) + sum(libraries) > MAX_BYTES) return TOO_LARGE;
+    if (this.#bytes - sum(before) + sum(libraries) > MAX_LIBRARIES_BYTES) return TOO_LARGE;
     for (const library of libraries) {
       this.delete(library.name);
       this.restore(library);

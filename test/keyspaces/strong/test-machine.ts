@@ -27,7 +27,7 @@ export function testMachine(outlets: Partial<StateMachinePorts> = {}, actors = n
 }
 
 /** A command: its arguments, or a line with spaces between them. */
-type Line = string | readonly string[];
+type Line = string | readonly (string | Buffer)[];
 
 function argumentsOf(line: Line): readonly Buffer[] {
   return (typeof line === 'string' ? line.split(' ') : line).map(argument => Buffer.from(argument));

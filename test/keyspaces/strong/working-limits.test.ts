@@ -2,6 +2,9 @@ import { describe, expect, it, vi } from 'vitest';
 import type { StateMachine } from '../../../src/keyspaces/strong/state-machine/state-machine.ts';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { WorkingMemory } from '../../../src/lib/working-memory.ts';
+import { LIBRARY } from '../../../src/protocol/rdb/file-items.ts';
+import { Payload } from '../../../src/protocol/rdb/payload.ts';
+import { stringOf } from '../../../src/protocol/rdb/value-output.ts';
 import { NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
 import { times } from '../../commands/modules/module-replica.ts';
 import { SLOW } from '../../support/long.ts';
@@ -127,6 +130,21 @@ describe.each([
     expect(now).toEqual(replies(6));
     expect(new Set(now.map(reply => reply[0]))).toEqual(new Set('$-'));
   });
+});
+
+it('FUNCTION RESTORE stops at the size limit of libraries, from version 7 on', SLOW, () => {
+  const restore = (mebibytes: number, version: 6 | 7): string => {
+    const code = (i: number): string => `#!lua name=l${i}\nredis.register_function('f${i}', function() end)`;
+    const libraries = times(mebibytes, i => Buffer.from(stringOf(Buffer.from(code(i).padEnd(2 ** 20 - 8)))));
+    const payload = Payload.containing(libraries.flatMap(library => [Buffer.of(LIBRARY), library]));
+    payload.addBlocks(0, payload.blocks);
+    const request = requestOf(['FUNCTION', 'RESTORE', payload.seal()]);
+    const limits = { totalBytes: 64 << 20, heapBytes: 1 << 20 };
+    return applyOn(testMachine(), [request], { workingLimits: limits, version })[0]!;
+  };
+  expect(restore(16, 7)).toBe('+OK\r\n');
+  expect(restore(70, 7)).toBe('-ERR the libraries have more than 16 MiB\r\n');
+  expect(restore(70, 6)).toMatch(OOM);
 });
 
 describe('the working memory of a request', () => {
