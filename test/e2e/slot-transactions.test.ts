@@ -30,6 +30,17 @@ it.each([0, 1])('one of three simultaneous SET NX wins in database %i', async db
   }
 });
 
+it("a command at the first owner does not overtake its connection's large write", async () => {
+  const client = cluster.client(1, 0);
+  const value = Buffer.alloc(75_000);
+  for (let i = 0; i < 50; i++) {
+    const key = `overtaken:${i}`;
+    const replies = await client.pipeline().set(key, 'a').set(key, value).set(key, value).append(key, '!').exec();
+    expect(replies![3]).toEqual([null, value.length + 1]);
+    await client.del(key);
+  }
+});
+
 describe.each(isLong ? [0, 1, 2] : [1, 2])('in database %i', SLOW, db => {
   it('a transaction with large values reaches all nodes', async () => {
     const clients = clientsOf(db);

@@ -46,6 +46,8 @@ interface EngineParts
   readonly hints: Hints;
   readonly catchUp: CatchUp;
   run(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void;
+  /** False if `run` would forward the operation. */
+  shouldCoordinate(keyspace: Keyspace, operation: KeyOperation): boolean;
 }
 
 /** An `eventual` or `quorum` keyspace as clients see it. */
@@ -194,9 +196,11 @@ export class LeaderlessDatabase implements KeyedDatabase {
   run(operation: KeyOperation, sink: OutcomeSink, state?: LeaderlessSession): void {
     const keyspace = this.#keyspace;
     if (state === undefined) return this.#engine.run(keyspace, operation, sink);
-    const session = state.requirementOf(operation.slot, operation.key);
+    const isForwarded = !this.#engine.shouldCoordinate(keyspace, operation);
+    const session = state.requirementOf(operation.slot, operation.key, isForwarded);
     const minimums =
-      operation.kind === 'transaction' && operation.keys.map(key => state.requirementOf(operation.slot, key).minimum);
+      operation.kind === 'transaction' &&
+      operation.keys.map(key => state.requirementOf(operation.slot, key, isForwarded).minimum);
     const required = minimums ? { ...operation, session, minimums } : { ...operation, session };
     this.#engine.run(keyspace, required, new SessionSink(keyspace, operation, state, sink));
   }

@@ -205,7 +205,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     // operator.
     const { refusal } = keyspace.durability;
     if (isWrite(operation) && refusal !== undefined) sink.complete({ status: 'refused', error: refusal });
-    else if (!this.#shouldCoordinate(keyspace, operation)) this.forwarder.forward(keyspace, operation, sink);
+    else if (!this.shouldCoordinate(keyspace, operation)) this.forwarder.forward(keyspace, operation, sink);
     else this.coordinator.run(keyspace, operation, this.forwarder.orElsewhere(keyspace, operation, sink));
   }
 
@@ -215,7 +215,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
    * acknowledged. While its clock is skewed, it issues no timestamps. While its disk is full, it misses records. In
    * these cases it coordinates only if no other replica is in a better state.
    */
-  #shouldCoordinate(keyspace: Keyspace, operation: KeyOperation): boolean {
+  shouldCoordinate(keyspace: Keyspace, operation: KeyOperation): boolean {
     const route = this.firstOwners.routeOf(keyspace, operation);
     if (route !== undefined) return route === this.context.here;
     const { slot } = operation;

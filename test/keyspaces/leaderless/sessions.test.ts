@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
+import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
 import { SimulatedCluster } from '../../../src/sim/index.ts';
 import { bytesOf } from '../../../src/storage/operations/detached-value.ts';
 import type { Outcome } from '../../../src/storage/operations/outcome.ts';
@@ -172,6 +173,34 @@ describe('a session in database 0', () => {
     expect((client.call('COTERIE', 'SESSION') as string).length).toBeLessThan(300);
     cluster.advance(30_000);
     expect((client.call('COTERIE', 'SESSION') as string).length).toBeLessThan(20);
+  });
+});
+
+describe.each([
+  ['few keys', 0, false],
+  ['more keys than it tracks', 30, false],
+  ['more keys than it tracks, also on another node', 30, true],
+])('a session that has written %s', (_, otherKeys, hasMoved) => {
+  it.each([
+    ['SET k new', 'APPEND k !', ':4'],
+    ['DEL k', 'SETNX k mine', ':1'],
+    ['HSET {k}h f new', `EVAL "return redis.call('HGET', KEYS[2], 'f')" 2 {k}none {k}h`, 'new'],
+  ])('sees its %s at the first owner, which has not received it', (write, routed, reply) => {
+    const nodes = new CrdtNodes();
+    const owners = storedKeyspace(nodes.node('n1'), 0)!.placement.replicasOf(slotOf(Buffer.from('k')));
+    const [first, second, third] = owners.map(({ name }) => name) as [string, string, string];
+    nodes.client(first, 'SET k older', 'HSET {k}h f older');
+    nodes.advance(30_000);
+    const others = Array.from({ length: otherKeys }, (_, i) => `SET other${i} 1`);
+    const client = nodes.client(second);
+    nodes.lost = ({ bytes }) => bytes[0] === MessageType.replicate || bytes[0] === MessageType.batchedWrites;
+    if (hasMoved) client.call(`COTERIE SESSION ${plain(nodes.client(third, ...others).call('COTERIE SESSION'))}`);
+    for (const line of [...others, write]) expect(client.call(line)).not.toMatch(/^-/);
+    nodes.advance(20);
+    // The third owner responds first.
+    let responses = 0;
+    nodes.lost = ({ from, bytes }) => from === second && bytes[0] === MessageType.readReply && ++responses <= 2;
+    expect(plain(client.call(routed))).toBe(reply);
   });
 });
 

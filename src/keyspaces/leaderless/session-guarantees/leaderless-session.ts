@@ -67,10 +67,19 @@ export class LeaderlessSession implements SessionState {
     this.#shared = shared;
   }
 
-  /** What an operation on this key must not miss. */
-  requirementOf(slot: number, key: Uint8Array): SessionRequirement {
+  /**
+   * What an operation on this key must not miss. If it is forwarded, as to the slot's first owner, that includes the
+   * untracked versions of this process: the operation may overtake their replication.
+   */
+  requirementOf(slot: number, key: Uint8Array, isForwarded: boolean): SessionRequirement {
     this.#dropSyncedHolders();
-    return { minimum: this.#versionOf(slot, key), holders: this.#holders, afterStamp: this.#context.stamps.last };
+    const minimum = this.#versionOf(slot, key);
+    const holders = this.#holders;
+    const afterStamp = this.#context.stamps.last;
+    if (!isForwarded || !this.#holdsUntracked()) return { minimum, holders, afterStamp };
+    // A coordinator that is given a minimum does not query the holders.
+    if (holders.length > 0) return { minimum, holders: [...holders, this.#context.self], afterStamp };
+    return { minimum: minimum ?? this.#untrackedVersionOf(slot, key), holders, afterStamp };
   }
 
   /**
