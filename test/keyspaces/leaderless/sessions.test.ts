@@ -181,11 +181,8 @@ describe.each([
   ['more keys than it tracks', 30, false],
   ['more keys than it tracks, also on another node', 30, true],
 ])('a session that has written %s', (_, otherKeys, hasMoved) => {
-  it.each([
-    ['SET k new', 'APPEND k !', ':4'],
-    ['DEL k', 'SETNX k mine', ':1'],
-    ['HSET {k}h f new', `EVAL "return redis.call('HGET', KEYS[2], 'f')" 2 {k}none {k}h`, 'new'],
-  ])('sees its %s at the first owner, which has not received it', (write, routed, reply) => {
+  /** A client of the second owner of `k`. No write is replicated until its command `route`. */
+  function withoutReplication() {
     const nodes = new CrdtNodes();
     const owners = storedKeyspace(nodes.node('n1'), 0)!.placement.replicasOf(slotOf(Buffer.from('k')));
     const [first, second, third] = owners.map(({ name }) => name) as [string, string, string];
@@ -193,15 +190,54 @@ describe.each([
     nodes.advance(30_000);
     const others = Array.from({ length: otherKeys }, (_, i) => `SET other${i} 1`);
     const client = nodes.client(second);
+    const present = (token: string): string => client.call(`COTERIE SESSION ${plain(token)}`);
+    const write = (...lines: readonly string[]): void => {
+      for (const line of [...others, ...lines]) expect(client.call(line)).not.toMatch(/^-/);
+    };
+    const route = (line: string): string => {
+      nodes.advance(20);
+      // The third owner responds first.
+      let responses = 0;
+      nodes.lost = ({ from, bytes }) => from === second && bytes[0] === MessageType.readReply && ++responses <= 2;
+      return plain(client.call(line));
+    };
     nodes.lost = ({ bytes }) => bytes[0] === MessageType.replicate || bytes[0] === MessageType.batchedWrites;
-    if (hasMoved) client.call(`COTERIE SESSION ${plain(nodes.client(third, ...others).call('COTERIE SESSION'))}`);
-    for (const line of [...others, write]) expect(client.call(line)).not.toMatch(/^-/);
-    nodes.advance(20);
-    // The third owner responds first.
-    let responses = 0;
-    nodes.lost = ({ from, bytes }) => from === second && bytes[0] === MessageType.readReply && ++responses <= 2;
-    expect(plain(client.call(routed))).toBe(reply);
+    if (hasMoved) present(nodes.client(third, ...others).call('COTERIE SESSION'));
+    return { nodes, first, present, write, route };
+  }
+
+  describe.each([
+    ['SET k new', 'APPEND k !', ':4'],
+    ['DEL k', 'SETNX k mine', ':1'],
+    ['HSET {k}h f new', `EVAL "return redis.call('HGET', KEYS[2], 'f')" 2 {k}none {k}h`, 'new'],
+  ])('sees its %s at the first owner, which has not received it', (line, routed, reply) => {
+    it('at once', () => {
+      const { write, route } = withoutReplication();
+      write(line);
+      expect(route(routed)).toBe(reply);
+    });
+
+    it('after an earlier token', () => {
+      const { nodes, first, present, write, route } = withoutReplication();
+      const token = nodes.client(first, 'SET k earlier', 'HSET {k}h g earlier').call('COTERIE SESSION');
+      nodes.advance(20);
+      write(line);
+      present(token);
+      expect(route(routed)).toBe(reply);
+    });
   });
+
+  it.each(['SET k z EX 0', 'SETEX k never z', 'PSETEX k 9223372036854775807 z'])(
+    'sees its SET at the first owner after a transaction in which %s has failed',
+    failing => {
+      const { nodes, first, write, route } = withoutReplication();
+      nodes.client(first, 'SET k earlier');
+      nodes.advance(20);
+      write('SET k new', 'MULTI', failing, 'APPEND {k}other 1');
+      expect(route('EXEC')).toContain('-ERR');
+      expect(route('APPEND k !')).toBe(':4');
+    },
+  );
 });
 
 describe('a session that moves to a node with a later, concurrent increment', () => {

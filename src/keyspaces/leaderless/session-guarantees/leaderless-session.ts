@@ -60,6 +60,8 @@ export class LeaderlessSession implements SessionState {
   #isHolder = false;
   /** This process was a holder, up to this timestamp, when the last token was made. */
   #heldUpTo: Stamp = NO_STAMP;
+  /** Unlike the version in a coordinator's reply, one from a token may lack what the session has seen here. */
+  #hasRestored = false;
 
   constructor(keyspace: Keyspace, shared: SessionContext) {
     this.#keyspace = keyspace;
@@ -73,7 +75,7 @@ export class LeaderlessSession implements SessionState {
    */
   requirementOf(slot: number, key: Uint8Array, isForwarded: boolean): SessionRequirement {
     this.#dropSyncedHolders();
-    const minimum = this.#versionOf(slot, key);
+    const minimum = this.#versionOf(slot, key, isForwarded);
     const holders = this.#holders;
     const afterStamp = this.#context.stamps.last;
     if (!isForwarded || !this.#holdsUntracked()) return { minimum, holders, afterStamp };
@@ -86,11 +88,13 @@ export class LeaderlessSession implements SessionState {
    * Versions seen here matter if the operation is forwarded: another node may own the slot by now, or this node may be
    * rebuilding it or have a skewed clock.
    */
-  #versionOf(slot: number, key: Uint8Array): SeenVersion | undefined {
+  #versionOf(slot: number, key: Uint8Array, isForwarded: boolean): SeenVersion | undefined {
     const { actors, clock } = this.#context;
     const hash = this.#keyspace.store.hashOf(key);
     const [elsewhere, tracked] = [this.#elsewhere?.get(slot, hash), this.#here.get(slot, hash)];
-    if (this.#keyspace.canReadLocally(slot) && clock.cannotTimestampReason === undefined) return elsewhere ?? tracked;
+    const mayCoordinate = this.#keyspace.canReadLocally(slot) && clock.cannotTimestampReason === undefined;
+    const needsBoth = isForwarded && elsewhere !== undefined && this.#hasRestored;
+    if (mayCoordinate && !needsBoth) return elsewhere ?? tracked;
     const here = tracked ?? this.#untrackedVersionOf(slot, key);
     if (here === undefined) return elsewhere;
     const confirmed = this.#shared.fieldAcks.confirm(this.#keyspace, slot, here);
@@ -240,6 +244,7 @@ export class LeaderlessSession implements SessionState {
   restore(part: Buffer): void {
     const { actors, clock, stamps } = this.#context;
     const { holders, keys, heldUpTo } = this.#shared.seen.decodeToken(readerOf(part));
+    this.#hasRestored = true;
     if (heldUpTo !== undefined) this.#observe(heldUpTo);
     this.#holders = [...new Set([...this.#holders, ...holders])].slice(-MAX_HOLDERS);
     if (holders.length > 0) this.#holdersKnownAt = stamps.last;
