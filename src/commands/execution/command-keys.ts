@@ -188,6 +188,8 @@ export class CommandKeys implements DatasetKeys {
 
   put(key: Buffer, value: Uint8Array, expiry: number | 'keep'): void {
     const existed = this.events !== undefined && this.dataset.has(key);
+    // With an expiry in the past, this deletes the key.
+    if (this.#isCrdt) this.#reportReplaced(key);
     this.dataset.put(key, value, expiry);
     this.events?.addValue(key, { existed, exists: this.dataset.has(key) });
   }

@@ -22,6 +22,16 @@ describe('Like single commands, a transaction', () => {
     expect(nodes.replies(2, read)).toEqual([expected]);
   });
 
+  it.each([0, 1, 2])('deletes a collection that it replaces with an expired string, in database %i', db => {
+    const nodes = defaultNodes();
+    const client = nodes.at('n1', db);
+    client.pipeline(['SET {t}s v', 'HSET {t}h f v']);
+    const restore = "return redis.call('RESTORE', KEYS[2], 1, redis.call('DUMP', KEYS[1]), 'REPLACE', 'ABSTTL')";
+    expect(client.call(`EVAL "${restore}" 2 {t}s {t}h`)).toBe('+OK');
+    nodes.advance(1_000);
+    expect(nodes.replies(db, 'EXISTS {t}h')).toEqual([':0']);
+  });
+
   it('waits for eviction', () => {
     const cache = { maxMemoryBytes: 1 << 20, evictionPolicy: 'volatile-lru' } as const;
     const client = defaultNodes(3, { keyspaces: KEYSPACES.map(policy => ({ ...policy, ...cache })) }).at('n1', 2);
