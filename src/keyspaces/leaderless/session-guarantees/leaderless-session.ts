@@ -39,9 +39,9 @@ const MAX_HOLDERS = 16;
  *
  * - *elsewhere*: versions that this node may lack, because another node served them or they came with a session token.
  *   No operation may miss them.
- * - *here*: versions that this node served. Only tokens need them. If there are too many, the session drops them and
- *   records only that this process has them all. The process is then a *holder*: other nodes query it before they serve
- *   the session.
+ * - *here*: versions that this node served. Tokens and forwarded operations need them. If there are too many, the
+ *   session drops them and records only that this process has them all. The process is then a *holder*: other nodes
+ *   query it before they serve the session.
  */
 export class LeaderlessSession implements SessionState {
   readonly #keyspace: Keyspace;
@@ -85,8 +85,8 @@ export class LeaderlessSession implements SessionState {
   }
 
   /**
-   * Versions seen here matter if the operation is forwarded: another node may own the slot by now, or this node may be
-   * rebuilding it or have a skewed clock.
+   * Versions seen here matter if the operation is forwarded: it may belong to the first owner, another node may own the
+   * slot by now, or this node may be rebuilding it or have a skewed clock.
    */
   #versionOf(slot: number, key: Uint8Array, isForwarded: boolean): SeenVersion | undefined {
     const { actors, clock } = this.#context;
