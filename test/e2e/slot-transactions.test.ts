@@ -41,6 +41,19 @@ it("a command at the first owner does not overtake its connection's large write"
   }
 });
 
+it('a read sees a large write at the first owner after more writes than a session tracks', SLOW, async () => {
+  const client = cluster.client(1, 0);
+  const keys = Array.from({ length: 600 }, (_, i) => `evicted:${i}`);
+  const bytes = 70_000;
+  for (let round = 0; round < 6; round++) {
+    await client.pipeline(keys.map(key => ['set', key, 'a'])).exec();
+    const writes = keys.map(key => ['setbit', key, bytes * 8 - 1, 1]);
+    const replies = await client.pipeline([...writes, ...keys.map(key => ['strlen', key])]).exec();
+    expect(new Set(replies!.slice(keys.length).map(([error, length]) => error ?? length))).toEqual(new Set([bytes]));
+    await client.del(keys);
+  }
+});
+
 describe.each(isLong ? [0, 1, 2] : [1, 2])('in database %i', SLOW, db => {
   it('a transaction with large values reaches all nodes', async () => {
     const clients = clientsOf(db);

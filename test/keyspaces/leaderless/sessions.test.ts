@@ -240,6 +240,55 @@ describe.each([
   );
 });
 
+describe.each([
+  ['APPEND k !', 'GET k', 'old!'],
+  [`EVAL "return redis.call('HSET', KEYS[1], 'f', 'new')" 1 {k}h`, 'HGET {k}h f', 'new'],
+])('a session that has evicted the version of its %s', (write, read, reply) => {
+  function evicted({ hasArrived = false } = {}) {
+    const nodes = new CrdtNodes();
+    const owners = storedKeyspace(nodes.node('n1'), 0)!.placement.replicasOf(slotOf(Buffer.from('k')));
+    const [first, second, third] = owners.map(({ name }) => name) as [string, string, string];
+    nodes.client(first, 'SET k old', 'HSET {k}h f old', 'SET {k}same 1');
+    nodes.advance(30_000);
+    const client = nodes.client(second);
+    nodes.lost = ({ bytes }) => !hasArrived && bytes[0] === MessageType.replicate;
+    client.call(write);
+    nodes.lost = () => false;
+    for (let i = 0; i < 400; i++) client.call(`APPEND {k}other${i} 1`);
+    const call = (line: string): string => plain(client.call(line));
+    return { nodes, first, second, third, call, queriesPeers: () => nodes.bytesSentBy(() => call('GET {k}same')) > 0 };
+  }
+
+  it('sees it before it has arrived', () => {
+    const { nodes, second, call } = evicted();
+    expect(plain(nodes.client(second).call(read))).toBe('old');
+    expect(call(read)).toBe(reply);
+  });
+
+  it('sees it on another node', () => {
+    const { nodes, third, call } = evicted();
+    expect(plain(nodes.client(third, `COTERIE SESSION ${call('COTERIE SESSION')}`).call(read))).toBe(reply);
+  });
+
+  it('reads locally if it has arrived', () => {
+    expect(evicted({ hasArrived: true }).queriesPeers()).toBe(false);
+  });
+
+  it('reads locally again once its node has synced', () => {
+    const { nodes, queriesPeers } = evicted();
+    expect(queriesPeers()).toBe(true);
+    nodes.advance(30_000);
+    expect(queriesPeers()).toBe(false);
+  });
+
+  it('is served after the death of the first owner', () => {
+    const { nodes, first, call } = evicted();
+    nodes.crash(first);
+    nodes.advance(100);
+    expect(call('GET {k}same')).toBe('1');
+  });
+});
+
 describe('a session that moves to a node with a later, concurrent increment', () => {
   function movedAfter(write: string): { readonly nodes: CrdtNodes; readonly get: () => string } {
     const nodes = new CrdtNodes();

@@ -11,7 +11,7 @@ import type { SeenCodec } from '../../wire/seen-codec.ts';
 import type { FieldAcks } from '../coordinator/field-acks.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
-import { mergeSeen, versionSeenHere } from './seen-here.ts';
+import { hasArrived, mergeSeen, versionSeenHere } from './seen-here.ts';
 import { SeenVersions } from './seen-versions.ts';
 
 /** The dependencies that all sessions share. */
@@ -38,7 +38,8 @@ const MAX_HOLDERS = 16;
  * matters only until all owners have it (`SyncWatermark`). The session tracks the others in two sets:
  *
  * - *elsewhere*: versions that this node may lack, because another node served them or they came with a session token.
- *   No operation may miss them.
+ *   No operation may miss them. If there are too many, the session evicts the older ones. If one of those has not
+ *   arrived here yet, this node queries the other owners for every untracked key until it has synced with them.
  * - *here*: versions that this node served. Tokens and forwarded operations need them. If there are too many, the
  *   session drops them and records only that this process has them all. The process is then a *holder*: other nodes
  *   query it before they serve the session.
@@ -49,6 +50,8 @@ export class LeaderlessSession implements SessionState {
   readonly #shared: SessionContext;
   readonly #here = new SeenVersions();
   #elsewhere: SeenVersions | undefined;
+  /** The latest timestamp of a version that was evicted before it had arrived here. */
+  #missingUpTo: Stamp = NO_STAMP;
   /** The processes that hold versions which the session has seen but does not track individually. */
   #holders: readonly ActorIndex[] = [];
   /** This node's latest timestamp when it learned of the holders. */
@@ -78,6 +81,8 @@ export class LeaderlessSession implements SessionState {
     const minimum = this.#versionOf(slot, key, isForwarded);
     const holders = this.#holders;
     const afterStamp = this.#context.stamps.last;
+    if (!isForwarded && this.#mayMissEvicted())
+      return { minimum, holders: [...holders, ...this.#responsiveOwnersOf(slot)], afterStamp };
     if (!isForwarded || !this.#holdsUntracked()) return { minimum, holders, afterStamp };
     // A coordinator that is given a minimum does not query the holders.
     if (holders.length > 0) return { minimum, holders: [...holders, this.#context.self], afterStamp };
@@ -112,6 +117,20 @@ export class LeaderlessSession implements SessionState {
   /** Whether this process has served untracked versions that another owner may lack. */
   #holdsUntracked(): boolean {
     return this.#isHolder || this.#heldUpTo > this.#keyspace.syncWatermark.upTo;
+  }
+
+  #mayMissEvicted(): boolean {
+    return this.#missingUpTo > this.#keyspace.syncWatermark.upTo;
+  }
+
+  /** An owner that is down is left out: waiting for it would fail every read, for the sake of a few keys. */
+  #responsiveOwnersOf(slot: number): readonly ActorIndex[] {
+    const { actors, processes } = this.#context;
+    return this.#keyspace.placement
+      .localReplicasOf(slot)
+      .filter(peer => !peer.isSelf && peer.isResponsive && !peer.rebuilding)
+      .flatMap(({ name }) => processes.actorOf(name) ?? [])
+      .map(name => actors.intern(name));
   }
 
   /** Checks and records a read of the local record. @returns false if the session may have seen a newer version. */
@@ -167,9 +186,18 @@ export class LeaderlessSession implements SessionState {
     this.#elsewhere ??= new SeenVersions();
     if (this.#elsewhere.size >= MAX_ELSEWHERE) {
       this.#elsewhere.retain(() => true);
-      if (this.#elsewhere.size > MAX_ELSEWHERE / 2) this.#elsewhere.evictOlderHalf();
+      if (this.#elsewhere.size > MAX_ELSEWHERE / 2) this.#evictFrom(this.#elsewhere);
     }
     this.#elsewhere.set(slot, hash, version);
+  }
+
+  /** Only an owner can tell whether a version has arrived. A long message may be overtaken by thousands of replies. */
+  #evictFrom(elsewhere: SeenVersions): void {
+    const keyspace = this.#keyspace;
+    for (const seen of elsewhere.evictOlderHalf()) {
+      if (keyspace.placement.ownsSlot(seen.slot) && !hasArrived(this.#context, keyspace, seen))
+        this.#missingUpTo = Math.max(this.#missingUpTo, seen.version.expiryStamp);
+    }
   }
 
   /** Another node has served this key with all the fields that the session has seen here. */
@@ -187,7 +215,7 @@ export class LeaderlessSession implements SessionState {
     const seen = this.#elsewhere?.get(slot, hash);
     if (seen === undefined) {
       this.#dropSyncedHolders();
-      return this.#holders.every(holder => holder === self);
+      return !this.#mayMissEvicted() && this.#holders.every(holder => holder === self);
     }
     if (seen.fields !== undefined) return false;
     if (!holdsAtLeast(store, ref, seen, clock.wallMs())) return false;
@@ -209,7 +237,7 @@ export class LeaderlessSession implements SessionState {
 
   /** Encodes the session token. Untracked versions are first synced to the other owners, if they are reachable. */
   save(done: (part: Uint8Array | undefined) => void): void {
-    if (this.#isHolder) {
+    if (this.#isHolder || this.#mayMissEvicted()) {
       this.#isHolder = false;
       this.#heldUpTo = this.#context.stamps.last;
     }

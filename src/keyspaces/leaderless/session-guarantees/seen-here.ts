@@ -1,6 +1,8 @@
 import type { Actors } from '../../../cluster/clocks/actors.ts';
-import { isAtLeast, type SeenVersion, seenIn } from '../../../storage/records/seen-version.ts';
+import { NO_RECORD } from '../../../storage/record-store.ts';
+import { holdsAtLeast, isAtLeast, type SeenVersion, seenIn } from '../../../storage/records/seen-version.ts';
 import { isSameDigest } from '../../crdt/field-buckets.ts';
+import type { SeenKey } from '../../wire/seen-codec.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 
@@ -22,6 +24,21 @@ export function versionSeenHere(
   const stamp = Math.max(newest, ofRecord?.expiryStamp ?? 0);
   const fields = { digest: digestOfAll, isShared: false };
   return { stamp, actor: self, expiryStamp: stamp, absentAtMs: Number.POSITIVE_INFINITY, fields };
+}
+
+/**
+ * Whether a version that another node has served has reached this one. A collection cannot be compared once it has
+ * changed again, so a later field counts as proof.
+ */
+export function hasArrived(context: ReplicationContext, keyspace: Keyspace, { slot, hash, version }: SeenKey): boolean {
+  const { store, collections } = keyspace;
+  if (holdsAtLeast(store, store.firstWithHash(slot, hash), version, context.clock.wallMs())) return true;
+  const { index } = collections.records;
+  const ref = index?.entries.firstWithHash(slot, hash) ?? NO_RECORD;
+  if (index === undefined || ref === NO_RECORD) return false;
+  const { newest, digestOfAll } = index.statsOf(index.entries.records.keyView(ref))!;
+  const digest = version.fields?.digest;
+  return digest !== undefined && (newest > version.stamp || isSameDigest(digest, digestOfAll));
 }
 
 /**

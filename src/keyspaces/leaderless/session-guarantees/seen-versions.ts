@@ -1,6 +1,7 @@
 import type { ActorIndex } from '../../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import type { SeenFields, SeenVersion } from '../../../storage/records/seen-version.ts';
+import type { SeenKey } from '../../wire/seen-codec.ts';
 
 /** Each entry has three numbers: its key, a timestamp, and a payload (actor and tombstone bit, or the expiry time). */
 const NUMBERS = 3;
@@ -61,10 +62,12 @@ export class SeenVersions {
     this.#clearVersion(keyOf(slot, hash), hash);
   }
 
-  evictOlderHalf(): void {
-    const stamps = [...this.entries()].map(({ version }) => version.stamp).sort((a, b) => a - b);
-    const middle = stamps[stamps.length >> 1]!;
+  /** @returns the evicted entries. */
+  evictOlderHalf(): readonly SeenKey[] {
+    const entries = [...this.entries()].sort((a, b) => a.version.stamp - b.version.stamp);
+    const middle = entries[entries.length >> 1]!.version.stamp;
     this.retain(({ stamp }) => stamp > middle);
+    return entries.filter(({ version }) => version.stamp <= middle);
   }
 
   clear(): void {
@@ -74,7 +77,7 @@ export class SeenVersions {
     this.#fields = undefined;
   }
 
-  *entries(): IterableIterator<{ readonly slot: number; readonly hash: number; readonly version: SeenVersion }> {
+  *entries(): IterableIterator<SeenKey> {
     const numbers = this.#numbers;
     for (let at = 0; at < numbers.length; at += NUMBERS) {
       const key = numbers[at]! - 1;
