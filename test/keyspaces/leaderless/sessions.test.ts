@@ -6,6 +6,7 @@ import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
 import { SimulatedCluster } from '../../../src/sim/index.ts';
 import { bytesOf } from '../../../src/storage/operations/detached-value.ts';
 import type { Outcome } from '../../../src/storage/operations/outcome.ts';
+import type { Client } from '../../node/linked-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { CrdtNodes, plain } from '../crdt/crdt-nodes.ts';
 import { EVENTUAL, TestNetwork } from './test-network.ts';
@@ -19,6 +20,20 @@ function withNewerOn1(): SimulatedCluster {
   cluster.cut('n1', 'n3');
   cluster.client('n1').call('SET', 'k', 'new');
   return cluster;
+}
+
+/** Three nodes, named in the order in which they own the key `k`. */
+function ownersOfK() {
+  const nodes = new CrdtNodes();
+  const owners = storedKeyspace(nodes.node('n1'), 0)!.placement.replicasOf(slotOf(Buffer.from('k')));
+  const [first, second, third] = owners.map(({ name }) => name) as [string, string, string];
+  nodes.advance(3_000);
+  return { nodes, first, second, third };
+}
+
+/** Has the first owner of `k` serve more versions than a session tracks. */
+function keepBusy(client: Client): void {
+  for (let i = 0; i < 1_000; i++) client.call(`APPEND {k}other${i} 1`);
 }
 
 describe('a session in database 0', () => {
@@ -183,9 +198,7 @@ describe.each([
 ])('a session that has written %s', (_, otherKeys, hasMoved) => {
   /** A client of the second owner of `k`. No write is replicated until its command `route`. */
   function withoutReplication() {
-    const nodes = new CrdtNodes();
-    const owners = storedKeyspace(nodes.node('n1'), 0)!.placement.replicasOf(slotOf(Buffer.from('k')));
-    const [first, second, third] = owners.map(({ name }) => name) as [string, string, string];
+    const { nodes, first, second, third } = ownersOfK();
     nodes.client(first, 'SET k older', 'HSET {k}h f older');
     nodes.advance(30_000);
     const others = Array.from({ length: otherKeys }, (_, i) => `SET other${i} 1`);
@@ -241,51 +254,65 @@ describe.each([
 });
 
 describe.each([
-  ['APPEND k !', 'GET k', 'old!'],
-  [`EVAL "return redis.call('HSET', KEYS[1], 'f', 'new')" 1 {k}h`, 'HGET {k}h f', 'new'],
-])('a session that has evicted the version of its %s', (write, read, reply) => {
-  function evicted({ hasArrived = false } = {}) {
-    const nodes = new CrdtNodes();
-    const owners = storedKeyspace(nodes.node('n1'), 0)!.placement.replicasOf(slotOf(Buffer.from('k')));
-    const [first, second, third] = owners.map(({ name }) => name) as [string, string, string];
-    nodes.client(first, 'SET k old', 'HSET {k}h f old', 'SET {k}same 1');
-    nodes.advance(30_000);
-    const client = nodes.client(second);
-    nodes.lost = ({ bytes }) => !hasArrived && bytes[0] === MessageType.replicate;
+  { old: 'SET k old', write: 'APPEND k !', read: 'GET k', reply: 'old!' },
+  {
+    old: 'HSET k f old',
+    write: `EVAL "return redis.call('HSET', KEYS[1], 'f', 'new')" 1 k`,
+    read: 'HGET k f',
+    reply: 'new',
+  },
+])('after 1,000 further writes at the first owner, a session that has sent $write', ({ old, write, read, reply }) => {
+  function busyAfterWrite({ isInTransit }: { readonly isInTransit: boolean }) {
+    const { nodes, second, third } = ownersOfK();
+    const client = nodes.client(second, old);
+    nodes.advance(20);
+    nodes.lost = ({ bytes }) => isInTransit && bytes[0] === MessageType.replicate;
     client.call(write);
     nodes.lost = () => false;
-    for (let i = 0; i < 400; i++) client.call(`APPEND {k}other${i} 1`);
-    const call = (line: string): string => plain(client.call(line));
-    return { nodes, first, second, third, call, queriesPeers: () => nodes.bytesSentBy(() => call('GET {k}same')) > 0 };
+    keepBusy(client);
+    return { nodes, client, second, third };
   }
 
-  it('sees it before it has arrived', () => {
-    const { nodes, second, call } = evicted();
+  it('sees it while it is in transit', () => {
+    const { nodes, client, second } = busyAfterWrite({ isInTransit: true });
     expect(plain(nodes.client(second).call(read))).toBe('old');
-    expect(call(read)).toBe(reply);
+    expect(plain(client.call(read))).toBe(reply);
   });
 
   it('sees it on another node', () => {
-    const { nodes, third, call } = evicted();
-    expect(plain(nodes.client(third, `COTERIE SESSION ${call('COTERIE SESSION')}`).call(read))).toBe(reply);
+    const { nodes, client, third } = busyAfterWrite({ isInTransit: true });
+    const moved = nodes.client(third, `COTERIE SESSION ${plain(client.call('COTERIE SESSION'))}`);
+    expect(plain(moved.call(read))).toBe(reply);
   });
 
-  it('reads locally if it has arrived', () => {
-    expect(evicted({ hasArrived: true }).queriesPeers()).toBe(false);
+  it('reads other keys locally', () => {
+    const { nodes, client } = busyAfterWrite({ isInTransit: true });
+    expect(nodes.bytesSentBy(() => client.call('GET {k}other0'))).toBe(0);
   });
 
-  it('reads locally again once its node has synced', () => {
-    const { nodes, queriesPeers } = evicted();
-    expect(queriesPeers()).toBe(true);
-    nodes.advance(30_000);
-    expect(queriesPeers()).toBe(false);
+  it('tracks at most 384 versions if all have arrived', () => {
+    const { client } = busyAfterWrite({ isInTransit: false });
+    const token = Buffer.from(plain(client.call('COTERIE SESSION')), 'base64url');
+    expect(token.length).toBeLessThan(384 * 17);
   });
+});
 
-  it('is served after the death of the first owner', () => {
-    const { nodes, first, call } = evicted();
-    nodes.crash(first);
-    nodes.advance(100);
-    expect(call('GET {k}same')).toBe('1');
+describe("after 1,000 further writes, a session sees its token's write at the first owner, which lacks it", () => {
+  it.each([
+    ['has', true],
+    ['lacks', false],
+  ])('if its node %s the write', (_, hasArrived) => {
+    const { nodes, first, second, third } = ownersOfK();
+    const client = nodes.client(second, 'SET k old');
+    nodes.advance(20);
+    nodes.lost = ({ to, bytes }) => bytes[0] === MessageType.replicate && (to === first || !hasArrived);
+    const token = plain(nodes.client(third, 'SET k newer').call('COTERIE SESSION'));
+    nodes.advance(20);
+    nodes.lost = () => false;
+    client.call(`COTERIE SESSION ${token}`);
+    keepBusy(client);
+    expect(plain(nodes.client(first).call('GET k'))).toBe('old');
+    expect(client.call('APPEND k !')).toBe(':6');
   });
 });
 

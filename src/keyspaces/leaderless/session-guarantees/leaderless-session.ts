@@ -7,7 +7,7 @@ import { nodeOfActor } from '../../../lib/identifier.ts';
 import type { RecordRef, RecordStore } from '../../../storage/record-store.ts';
 import { holdsAtLeast, type SeenVersion, seenIn } from '../../../storage/records/seen-version.ts';
 import type { SessionState } from '../../session-state.ts';
-import type { SeenCodec } from '../../wire/seen-codec.ts';
+import type { SeenCodec, SeenKey } from '../../wire/seen-codec.ts';
 import type { FieldAcks } from '../coordinator/field-acks.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
@@ -27,8 +27,10 @@ export interface SessionContext {
 
 /** This many string versions fit into 400 bytes. */
 const MAX_HERE = 12;
-/** At most 12 KB for strings, and only for a session that has come from another node, or whose keys other nodes own. */
-const MAX_ELSEWHERE = 384;
+/** How many of the latest versions from other nodes are always kept. With as many again, strings take 12 KB. */
+const LATEST_ELSEWHERE = 192;
+/** How many earlier ones are kept while they have not arrived here. A link queues up to 1,024 long messages. */
+const MAX_IN_TRANSIT = 4_096;
 const MAX_HOLDERS = 16;
 
 /**
@@ -38,8 +40,8 @@ const MAX_HOLDERS = 16;
  * matters only until all owners have it (`SyncWatermark`). The session tracks the others in two sets:
  *
  * - *elsewhere*: versions that this node may lack, because another node served them or they came with a session token.
- *   No operation may miss them. If there are too many, the session evicts the older ones. If one of those has not
- *   arrived here yet, this node queries the other owners for every untracked key until it has synced with them.
+ *   No operation may miss them. If there are too many, the session drops the older ones, except those that it knows to
+ *   be in transit: a long message may be overtaken by thousands of replies.
  * - *here*: versions that this node served. Tokens and forwarded operations need them. If there are too many, the
  *   session drops them and records only that this process has them all. The process is then a *holder*: other nodes
  *   query it before they serve the session.
@@ -50,8 +52,7 @@ export class LeaderlessSession implements SessionState {
   readonly #shared: SessionContext;
   readonly #here = new SeenVersions();
   #elsewhere: SeenVersions | undefined;
-  /** The latest timestamp of a version that was evicted before it had arrived here. */
-  #missingUpTo: Stamp = NO_STAMP;
+  #maxElsewhere = 2 * LATEST_ELSEWHERE;
   /** The processes that hold versions which the session has seen but does not track individually. */
   #holders: readonly ActorIndex[] = [];
   /** This node's latest timestamp when it learned of the holders. */
@@ -61,7 +62,7 @@ export class LeaderlessSession implements SessionState {
    * nothing.
    */
   #isHolder = false;
-  /** This process was a holder, up to this timestamp, when the last token was made. */
+  /** This process is a holder of the versions up to this timestamp, although the session tracks later ones. */
   #heldUpTo: Stamp = NO_STAMP;
   /** Unlike the version in a coordinator's reply, one from a token may lack what the session has seen here. */
   #hasRestored = false;
@@ -81,8 +82,6 @@ export class LeaderlessSession implements SessionState {
     const minimum = this.#versionOf(slot, key, isForwarded);
     const holders = this.#holders;
     const afterStamp = this.#context.stamps.last;
-    if (!isForwarded && this.#mayMissEvicted())
-      return { minimum, holders: [...holders, ...this.#responsiveOwnersOf(slot)], afterStamp };
     if (!isForwarded || !this.#holdsUntracked()) return { minimum, holders, afterStamp };
     // A coordinator that is given a minimum does not query the holders.
     if (holders.length > 0) return { minimum, holders: [...holders, this.#context.self], afterStamp };
@@ -117,20 +116,6 @@ export class LeaderlessSession implements SessionState {
   /** Whether this process has served untracked versions that another owner may lack. */
   #holdsUntracked(): boolean {
     return this.#isHolder || this.#heldUpTo > this.#keyspace.syncWatermark.upTo;
-  }
-
-  #mayMissEvicted(): boolean {
-    return this.#missingUpTo > this.#keyspace.syncWatermark.upTo;
-  }
-
-  /** An owner that is down is left out: waiting for it would fail every read, for the sake of a few keys. */
-  #responsiveOwnersOf(slot: number): readonly ActorIndex[] {
-    const { actors, processes } = this.#context;
-    return this.#keyspace.placement
-      .localReplicasOf(slot)
-      .filter(peer => !peer.isSelf && peer.isResponsive && !peer.rebuilding)
-      .flatMap(({ name }) => processes.actorOf(name) ?? [])
-      .map(name => actors.intern(name));
   }
 
   /** Checks and records a read of the local record. @returns false if the session may have seen a newer version. */
@@ -184,20 +169,35 @@ export class LeaderlessSession implements SessionState {
     if (version === undefined) return this.#elsewhere?.clearVersion(slot, hash);
     this.#observe(version.expiryStamp);
     this.#elsewhere ??= new SeenVersions();
-    if (this.#elsewhere.size >= MAX_ELSEWHERE) {
-      this.#elsewhere.retain(() => true);
-      if (this.#elsewhere.size > MAX_ELSEWHERE / 2) this.#evictFrom(this.#elsewhere);
+    if (this.#elsewhere.size >= this.#maxElsewhere) {
+      this.#elsewhere = this.#withoutOlder(this.#elsewhere);
+      this.#maxElsewhere = 2 * Math.max(LATEST_ELSEWHERE, this.#elsewhere.size);
     }
     this.#elsewhere.set(slot, hash, version);
   }
 
-  /** Only an owner can tell whether a version has arrived. A long message may be overtaken by thousands of replies. */
-  #evictFrom(elsewhere: SeenVersions): void {
-    const keyspace = this.#keyspace;
-    for (const seen of elsewhere.evictOlderHalf()) {
-      if (keyspace.placement.ownsSlot(seen.slot) && !hasArrived(this.#context, keyspace, seen))
-        this.#missingUpTo = Math.max(this.#missingUpTo, seen.version.expiryStamp);
+  /** Only an owner of the key can tell whether a version has arrived. */
+  #withoutOlder(elsewhere: SeenVersions): SeenVersions {
+    const older = [...elsewhere.entries()].sort((a, b) => a.version.expiryStamp - b.version.expiryStamp);
+    const latest = older.splice(-LATEST_ELSEWHERE);
+    const inTransit: SeenKey[] = [];
+    for (const seen of older) {
+      if (!this.#keyspace.placement.ownsSlot(seen.slot)) continue;
+      if (!hasArrived(this.#context, this.#keyspace, seen)) inTransit.push(seen);
+      // The first owner has the versions that it has served, but may lack those from a token.
+      else if (this.#hasRestored) this.#holdUntracked(seen);
     }
+    const kept = new SeenVersions();
+    for (const { slot, hash, version } of [...inTransit.slice(-MAX_IN_TRANSIT), ...latest])
+      kept.set(slot, hash, version);
+    return kept;
+  }
+
+  /** From now on, the local record stands for all that the session has seen of the key. */
+  #holdUntracked({ slot, hash, version }: SeenKey): void {
+    const here = this.#here.get(slot, hash);
+    this.#heldUpTo = Math.max(this.#heldUpTo, version.expiryStamp, here?.expiryStamp ?? NO_STAMP);
+    this.#here.clearVersion(slot, hash);
   }
 
   /** Another node has served this key with all the fields that the session has seen here. */
@@ -215,7 +215,7 @@ export class LeaderlessSession implements SessionState {
     const seen = this.#elsewhere?.get(slot, hash);
     if (seen === undefined) {
       this.#dropSyncedHolders();
-      return !this.#mayMissEvicted() && this.#holders.every(holder => holder === self);
+      return this.#holders.every(holder => holder === self);
     }
     if (seen.fields !== undefined) return false;
     if (!holdsAtLeast(store, ref, seen, clock.wallMs())) return false;
@@ -237,7 +237,7 @@ export class LeaderlessSession implements SessionState {
 
   /** Encodes the session token. Untracked versions are first synced to the other owners, if they are reachable. */
   save(done: (part: Uint8Array | undefined) => void): void {
-    if (this.#isHolder || this.#mayMissEvicted()) {
+    if (this.#isHolder) {
       this.#isHolder = false;
       this.#heldUpTo = this.#context.stamps.last;
     }

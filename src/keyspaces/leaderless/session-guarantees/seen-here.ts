@@ -31,7 +31,8 @@ export function versionSeenHere(
  * changed again, so a later field counts as proof.
  */
 export function hasArrived(context: ReplicationContext, keyspace: Keyspace, { slot, hash, version }: SeenKey): boolean {
-  const { store, collections } = keyspace;
+  const { store, collections, syncWatermark } = keyspace;
+  if (version.expiryStamp <= syncWatermark.upTo) return true;
   if (holdsAtLeast(store, store.firstWithHash(slot, hash), version, context.clock.wallMs())) return true;
   const { index } = collections.records;
   const ref = index?.entries.firstWithHash(slot, hash) ?? NO_RECORD;

@@ -62,14 +62,6 @@ export class SeenVersions {
     this.#clearVersion(keyOf(slot, hash), hash);
   }
 
-  /** @returns the evicted entries. */
-  evictOlderHalf(): readonly SeenKey[] {
-    const entries = [...this.entries()].sort((a, b) => a.version.stamp - b.version.stamp);
-    const middle = entries[entries.length >> 1]!.version.stamp;
-    this.retain(({ stamp }) => stamp > middle);
-    return entries.filter(({ version }) => version.stamp <= middle);
-  }
-
   clear(): void {
     this.#numbers.fill(0);
     this.#size = 0;
