@@ -297,13 +297,37 @@ describe.each([
   });
 });
 
+it('a session with thousands of versions in transit has a valid token', SLOW, () => {
+  const { nodes, second, third } = ownersOfK();
+  const client = nodes.client(second);
+  nodes.lost = ({ to, bytes }) => to === second && bytes[0] === MessageType.replicate;
+  for (let i = 0; i < 4_200; i++) client.call(`APPEND {k}${i} 1`);
+  const token = plain(client.call('COTERIE SESSION'));
+  expect(token.length).toBeLessThan(18_000);
+  expect(nodes.client(third).call(`COTERIE SESSION ${token}`)).toBe('+OK');
+});
+
+it('a session does not depend on a node that has only passed its token on', () => {
+  const { nodes, first, second, third } = ownersOfK();
+  nodes.client(first, 'SET old 1');
+  nodes.crash(third);
+  const client = nodes.client(second);
+  for (let i = 0; i < 400; i++)
+    client.call(`COTERIE SESSION ${plain(nodes.client(first, `SET {k}${i} 1`).call('COTERIE SESSION'))}`);
+  const token = plain(client.call('COTERIE SESSION'));
+  nodes.crash(second);
+  expect(plain(nodes.client(first, `COTERIE SESSION ${token}`).call('GET old'))).toBe('1');
+});
+
 describe("after 1,000 further writes, a session sees its token's write at the first owner, which lacks it", () => {
   it.each([
-    ['has', true],
-    ['lacks', false],
-  ])('if its node %s the write', (_, hasArrived) => {
+    ['has the write', true, false],
+    ['has the write, and has served an earlier one', true, true],
+    ['lacks the write', false, false],
+  ])('if its node %s', (_, hasArrived, hasServed) => {
     const { nodes, first, second, third } = ownersOfK();
-    const client = nodes.client(second, 'SET k old');
+    const client = nodes.client(second);
+    (hasServed ? client : nodes.client(second)).call('SET k old');
     nodes.advance(20);
     nodes.lost = ({ to, bytes }) => bytes[0] === MessageType.replicate && (to === first || !hasArrived);
     const token = plain(nodes.client(third, 'SET k newer').call('COTERIE SESSION'));

@@ -31,6 +31,8 @@ const MAX_HERE = 12;
 const LATEST_ELSEWHERE = 192;
 /** How many earlier ones are kept while they have not arrived here. A link queues up to 1,024 long messages. */
 const MAX_IN_TRANSIT = 4_096;
+/** How many versions from other nodes a token carries. Its format allows 64 KiB per keyspace. */
+const MAX_IN_TOKEN = 512;
 const MAX_HOLDERS = 16;
 
 /**
@@ -62,10 +64,12 @@ export class LeaderlessSession implements SessionState {
    * nothing.
    */
   #isHolder = false;
-  /** This process is a holder of the versions up to this timestamp, although the session tracks later ones. */
+  /** This process was a holder, up to this timestamp, when the last token was made. */
   #heldUpTo: Stamp = NO_STAMP;
   /** Unlike the version in a coordinator's reply, one from a token may lack what the session has seen here. */
   #hasRestored = false;
+  /** The latest timestamp of a dropped version that this node has. The first owner may lack one from a token. */
+  #droppedUpTo: Stamp = NO_STAMP;
 
   constructor(keyspace: Keyspace, shared: SessionContext) {
     this.#keyspace = keyspace;
@@ -82,7 +86,7 @@ export class LeaderlessSession implements SessionState {
     const minimum = this.#versionOf(slot, key, isForwarded);
     const holders = this.#holders;
     const afterStamp = this.#context.stamps.last;
-    if (!isForwarded || !this.#holdsUntracked()) return { minimum, holders, afterStamp };
+    if (!isForwarded || !this.#reliesOnLocalStore()) return { minimum, holders, afterStamp };
     // A coordinator that is given a minimum does not query the holders.
     if (holders.length > 0) return { minimum, holders: [...holders, this.#context.self], afterStamp };
     return { minimum: minimum ?? this.#untrackedVersionOf(slot, key), holders, afterStamp };
@@ -105,12 +109,16 @@ export class LeaderlessSession implements SessionState {
     return elsewhere === undefined ? confirmed : mergeSeen(actors, confirmed, elsewhere, clock.wallMs());
   }
 
-  /** As a holder, this process may have served the session whatever it has of a key. */
+  /** The session may have seen whatever this process has of a key that it does not track. */
   #untrackedVersionOf(slot: number, key: Uint8Array): SeenVersion | undefined {
     const { placement, syncWatermark, lastFlush } = this.#keyspace;
-    if (!this.#holdsUntracked() || !placement.ownsSlot(slot)) return undefined;
+    if (!this.#reliesOnLocalStore() || !placement.ownsSlot(slot)) return undefined;
     const version = versionSeenHere(this.#context, this.#keyspace, slot, key) ?? lastFlush.seen;
     return version !== undefined && version.expiryStamp > syncWatermark.upTo ? version : undefined;
+  }
+
+  #reliesOnLocalStore(): boolean {
+    return this.#holdsUntracked() || this.#droppedUpTo > this.#keyspace.syncWatermark.upTo;
   }
 
   /** Whether this process has served untracked versions that another owner may lack. */
@@ -168,36 +176,31 @@ export class LeaderlessSession implements SessionState {
   recordRemote(slot: number, hash: number, version: SeenVersion | undefined): void {
     if (version === undefined) return this.#elsewhere?.clearVersion(slot, hash);
     this.#observe(version.expiryStamp);
+    if (this.#elsewhere !== undefined && this.#elsewhere.size >= this.#maxElsewhere) this.#dropOlder();
     this.#elsewhere ??= new SeenVersions();
-    if (this.#elsewhere.size >= this.#maxElsewhere) {
-      this.#elsewhere = this.#withoutOlder(this.#elsewhere);
-      this.#maxElsewhere = 2 * Math.max(LATEST_ELSEWHERE, this.#elsewhere.size);
-    }
     this.#elsewhere.set(slot, hash, version);
   }
 
   /** Only an owner of the key can tell whether a version has arrived. */
-  #withoutOlder(elsewhere: SeenVersions): SeenVersions {
-    const older = [...elsewhere.entries()].sort((a, b) => a.version.expiryStamp - b.version.expiryStamp);
+  #dropOlder(): void {
+    const older = this.#elsewhereByAge();
     const latest = older.splice(-LATEST_ELSEWHERE);
-    const inTransit: SeenKey[] = [];
+    const needed: SeenKey[] = [];
     for (const seen of older) {
       if (!this.#keyspace.placement.ownsSlot(seen.slot)) continue;
-      if (!hasArrived(this.#context, this.#keyspace, seen)) inTransit.push(seen);
-      // The first owner has the versions that it has served, but may lack those from a token.
-      else if (this.#hasRestored) this.#holdUntracked(seen);
+      // An earlier version in `#here` would take its place.
+      const hidesEarlier = this.#here.get(seen.slot, seen.hash) !== undefined;
+      if (hidesEarlier || !hasArrived(this.#context, this.#keyspace, seen)) needed.push(seen);
+      else if (this.#hasRestored) this.#droppedUpTo = Math.max(this.#droppedUpTo, seen.version.expiryStamp);
     }
-    const kept = new SeenVersions();
-    for (const { slot, hash, version } of [...inTransit.slice(-MAX_IN_TRANSIT), ...latest])
-      kept.set(slot, hash, version);
-    return kept;
+    this.#elsewhere = new SeenVersions();
+    for (const { slot, hash, version } of [...needed.slice(-MAX_IN_TRANSIT), ...latest])
+      this.#elsewhere.set(slot, hash, version);
+    this.#maxElsewhere = 2 * Math.max(LATEST_ELSEWHERE, this.#elsewhere.size);
   }
 
-  /** From now on, the local record stands for all that the session has seen of the key. */
-  #holdUntracked({ slot, hash, version }: SeenKey): void {
-    const here = this.#here.get(slot, hash);
-    this.#heldUpTo = Math.max(this.#heldUpTo, version.expiryStamp, here?.expiryStamp ?? NO_STAMP);
-    this.#here.clearVersion(slot, hash);
+  #elsewhereByAge(): SeenKey[] {
+    return [...(this.#elsewhere?.entries() ?? [])].sort((a, b) => a.version.expiryStamp - b.version.expiryStamp);
   }
 
   /** Another node has served this key with all the fields that the session has seen here. */
@@ -260,7 +263,7 @@ export class LeaderlessSession implements SessionState {
       ...key,
       version: this.#shared.fieldAcks.confirm(this.#keyspace, key.slot, key.version),
     }));
-    const keys = [...here, ...(this.#elsewhere?.entries() ?? [])];
+    const keys = [...here, ...this.#elsewhereByAge().slice(-MAX_IN_TOKEN)];
     const holders = this.#holdsUntracked() ? [...new Set([...this.#holders, self])] : this.#holders;
     // A node that is cut off has not seen this node's timestamps, and must still order later writes after them.
     const heldUpTo = holders.length > 0 ? this.#context.stamps.last : undefined;
