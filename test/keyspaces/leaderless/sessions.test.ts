@@ -101,6 +101,18 @@ describe('a session in database 0', () => {
     for (let i = 0; i < 30; i++) expect(moved.call('GET', `k${i}`)).toBe(`v${i}`);
   });
 
+  it('gets no STALE for a key whose tombstone is collected, when the writer that it saw is down', () => {
+    const cluster = new SimulatedCluster({ nodes: 3, seed: 1 });
+    const [writer, moved] = [cluster.client('n1'), cluster.client('n2')];
+    const keys = [...'abcdefghij'];
+    for (const key of keys) writer.call('SET', key, 'v');
+    moved.call('COTERIE', 'SESSION', writer.call('COTERIE', 'SESSION') as string);
+    writer.call('DEL', ...keys);
+    cluster.advance(6_000);
+    cluster.down('n1');
+    for (const key of keys) expect(moved.call('GET', key)).toBeNull();
+  });
+
   it('refuses a token that no node of this cluster has issued', () => {
     const cluster = new SimulatedCluster({ nodes: 3, seed: 1 });
     const foreign = new SimulatedCluster({ nodes: 3, seed: 2 }).client('n1').call('COTERIE', 'SESSION') as string;

@@ -44,8 +44,8 @@ export class SessionGuarantees {
     const here = new LocalRecordView(this.#context, keyspace, request);
     const { ref } = here;
     const { fields } = minimum;
-    // The process that wrote the version could confirm the deletion too, but its region may be far or away.
-    const mayBeCollected = ref === NO_RECORD && fields === undefined && keyspace.placement.hasRegions;
+    // The process that wrote the version could confirm the deletion too, but it may have stopped, or be far away.
+    const mayBeCollected = ref === NO_RECORD && fields === undefined;
     if (mayBeCollected && keyspace.collected.isDeletedAfter(here.slot, store.hashOf(here.key), minimum.stamp))
       return true;
     // A live string hides all fields.
