@@ -24,10 +24,7 @@ interface OperationBase {
 export interface SessionRequirement {
   /** The newest version of the key that the session has seen. The outcome is based on this or a newer one. */
   readonly minimum: SeenVersion | undefined;
-  /**
-   * Actors that hold what the session has seen of other keys. Without `minimum`, each of them that owns the key
-   * must be queried.
-   */
+  /** Actors that may hold more of what the session has seen. Each of them that owns the key must be queried. */
   readonly holders: readonly ActorIndex[];
   /** A write gets a higher timestamp than this, and so supersedes everything that the session has seen. */
   readonly afterStamp: Stamp;

@@ -197,10 +197,10 @@ export class LeaderlessDatabase implements KeyedDatabase {
     const keyspace = this.#keyspace;
     if (state === undefined) return this.#engine.run(keyspace, operation, sink);
     const isForwarded = !this.#engine.shouldCoordinate(keyspace, operation);
-    const session = state.requirementOf(operation.slot, operation.key, isForwarded);
+    const session = state.requirementOf(operation, operation.key, isForwarded);
     const minimums =
       operation.kind === 'transaction' &&
-      operation.keys.map(key => state.requirementOf(operation.slot, key, isForwarded).minimum);
+      operation.keys.map(key => state.requirementOf(operation, key, isForwarded).minimum);
     const required = minimums ? { ...operation, session, minimums } : { ...operation, session };
     this.#engine.run(keyspace, required, new SessionSink(keyspace, operation, state, sink));
   }

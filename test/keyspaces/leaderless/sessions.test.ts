@@ -3,13 +3,19 @@ import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
-import { SimulatedCluster } from '../../../src/sim/index.ts';
+import { type SimulatedClient, SimulatedCluster } from '../../../src/sim/index.ts';
 import { bytesOf } from '../../../src/storage/operations/detached-value.ts';
 import type { Outcome } from '../../../src/storage/operations/outcome.ts';
 import type { Client } from '../../node/linked-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { CrdtNodes, plain } from '../crdt/crdt-nodes.ts';
 import { EVENTUAL, TestNetwork } from './test-network.ts';
+
+type Command = readonly [name: string, ...args: string[]];
+
+function passToken(from: SimulatedClient, to: SimulatedClient): void {
+  to.call('COTERIE', 'SESSION', from.call('COTERIE', 'SESSION') as string);
+}
 
 /** Three nodes, of which `n1` has written `new` to a key that the others have as `old`. */
 function withNewerOn1(): SimulatedCluster {
@@ -101,14 +107,17 @@ describe('a session in database 0', () => {
     for (let i = 0; i < 30; i++) expect(moved.call('GET', `k${i}`)).toBe(`v${i}`);
   });
 
-  it('gets no STALE for a key whose tombstone is collected, when the writer that it saw is down', () => {
+  it.each([
+    ['DEL', []],
+    ['PEXPIRE', ['1']],
+  ])('gets no STALE after %s and garbage collection, when the writer that it saw is down', (command, args) => {
     const cluster = new SimulatedCluster({ nodes: 3, seed: 1 });
     const [writer, moved] = [cluster.client('n1'), cluster.client('n2')];
     const keys = [...'abcdefghij'];
     for (const key of keys) writer.call('SET', key, 'v');
     moved.call('COTERIE', 'SESSION', writer.call('COTERIE', 'SESSION') as string);
-    writer.call('DEL', ...keys);
-    cluster.advance(6_000);
+    for (const key of keys) writer.call(command, key, ...args);
+    cluster.advance(10_000);
     cluster.down('n1');
     for (const key of keys) expect(moved.call('GET', key)).toBeNull();
   });
@@ -200,6 +209,64 @@ describe('a session in database 0', () => {
     expect((client.call('COTERIE', 'SESSION') as string).length).toBeLessThan(300);
     cluster.advance(30_000);
     expect((client.call('COTERIE', 'SESSION') as string).length).toBeLessThan(20);
+  });
+});
+
+describe('a connection that receives a token which names a holder', () => {
+  const GET_IN_SCRIPT: Command = ['EVAL', "return redis.call('GET', KEYS[2])", '2', '{k}mine', 'k'];
+
+  /** A user's requests alternate between `n1` and a pooled connection to `n2`. `n1` is cut off before `write`. */
+  function pooledAfter(history: (writer: SimulatedClient, pooled: SimulatedClient) => void, write: Command) {
+    const cluster = new SimulatedCluster({ nodes: 3, seed: 1 });
+    const [writer, pooled] = [cluster.client('n1'), cluster.client('n2')];
+    history(writer, pooled);
+    cluster.advance(6_000);
+    cluster.cut('n1', 'n2');
+    cluster.cut('n1', 'n3');
+    cluster.advance(6_000);
+    writer.call(...write);
+    for (let i = 0; i < 30; i++) writer.call('SET', `other${i}`, '1');
+    passToken(writer, pooled);
+    return { cluster, pooled };
+  }
+
+  function sawInToken(writer: SimulatedClient, pooled: SimulatedClient): void {
+    writer.call('SET', 'k', 'old');
+    passToken(writer, pooled);
+  }
+
+  function sawBeforeDeletion(writer: SimulatedClient, pooled: SimulatedClient): void {
+    sawInToken(writer, pooled);
+    writer.call('DEL', 'k');
+  }
+
+  function wroteItself(_: SimulatedClient, pooled: SimulatedClient): void {
+    pooled.call('SET', 'k', 'old');
+  }
+
+  it.each([sawInToken, sawBeforeDeletion, wroteItself])('does not rely on an earlier version: %o', history => {
+    const { cluster, pooled } = pooledAfter(history, ['SET', 'k', 'new']);
+    pooled.call('SET', '{k}mine', '1');
+    const commands: readonly Command[] = [['GET', 'k'], ['APPEND', 'k', '!'], GET_IN_SCRIPT];
+    for (const command of commands) expect(() => pooled.call(...command)).toThrow(/^STALE .* on n1, which does not/);
+    cluster.mend('n1', 'n2');
+    cluster.mend('n1', 'n3');
+    cluster.advance(3_000);
+    expect(pooled.call('GET', 'k')).toBe('new');
+  });
+
+  it('does not rely on the fields that it has seen earlier', () => {
+    const { pooled } = pooledAfter((_, own) => own.call('HSET', 'k', 'f', 'old'), ['HSET', 'k', 'f', 'new']);
+    expect(() => pooled.call('HGET', 'k', 'f')).toThrow('STALE');
+  });
+
+  it('reads a key that it has overwritten, also on another node', () => {
+    const { cluster, pooled } = pooledAfter(sawInToken, ['SET', 'k', 'new']);
+    pooled.call('SET', 'k', 'mine');
+    expect(pooled.call('GET', 'k')).toBe('mine');
+    const moved = cluster.client('n3');
+    passToken(pooled, moved);
+    expect(moved.call('GET', 'k')).toBe('mine');
   });
 });
 

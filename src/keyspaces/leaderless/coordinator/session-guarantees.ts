@@ -38,16 +38,19 @@ export class SessionGuarantees {
   isSatisfiedLocally(keyspace: Keyspace, request: KeyRead): boolean {
     if (request.session === undefined) return true;
     const { minimum, holders } = request.session;
+    const needsNoHolder = holders.every(holder => holder === this.#context.self);
+    return needsNoHolder && (minimum === undefined || this.#hasLocally(keyspace, request, minimum));
+  }
+
+  #hasLocally(keyspace: Keyspace, request: KeyRead, minimum: SeenVersion): boolean {
     const { clock, self } = this.#context;
-    if (minimum === undefined) return holders.every(holder => holder === self);
     const { store, collections } = keyspace;
     const here = new LocalRecordView(this.#context, keyspace, request);
     const { ref } = here;
     const { fields } = minimum;
     // The process that wrote the version could confirm the deletion too, but it may have stopped, or be far away.
     const mayBeCollected = ref === NO_RECORD && fields === undefined;
-    if (mayBeCollected && keyspace.collected.isDeletedAfter(here.slot, store.hashOf(here.key), minimum.stamp))
-      return true;
+    if (mayBeCollected && keyspace.collected.supersedes(here.slot, store.hashOf(here.key), minimum)) return true;
     // A live string hides all fields.
     if (fields === undefined || here.hasString) return holdsAtLeast(store, ref, minimum, clock.wallMs());
     if (minimum.stamp <= store.flushedUpTo) return true;
@@ -59,13 +62,24 @@ export class SessionGuarantees {
 
   /** The process whose response the read still needs; undefined if the session is satisfied. */
   awaitedBy(read: PendingRead): ActorIndex | undefined {
-    if (this.isSatisfiedLocally(read.here.keyspace, read.request)) return undefined;
-    const { minimum, holders } = read.request.session!;
-    if (minimum?.fields !== undefined)
-      return this.#haveFields(read, minimum.actor, minimum.fields) ? undefined : minimum.actor;
-    if (minimum !== undefined) return this.#haveVersion(read, minimum) ? undefined : minimum.actor;
-    // A process that does not own the key has nothing.
-    return holders.find(holder => this.#ownerOf(read, holder) !== undefined && !this.#hasResponded(read, holder));
+    return this.#missingVersion(read)?.actor ?? this.#missingHolder(read);
+  }
+
+  /** The session's minimum, unless the local store or the responses account for it. */
+  #missingVersion(read: PendingRead): SeenVersion | undefined {
+    const minimum = read.request.session?.minimum;
+    if (minimum === undefined || this.#hasLocally(read.here.keyspace, read.request, minimum)) return undefined;
+    const { actor, fields } = minimum;
+    const isFound = fields === undefined ? this.#haveVersion(read, minimum) : this.#haveFields(read, actor, fields);
+    return isFound ? undefined : minimum;
+  }
+
+  /** A holder that has yet to respond. One that does not own the key has nothing. */
+  #missingHolder(read: PendingRead): ActorIndex | undefined {
+    return read.request.session?.holders.find(
+      holder =>
+        holder !== this.#context.self && this.#ownerOf(read, holder) !== undefined && !this.#hasResponded(read, holder),
+    );
   }
 
   /** Whether waiting is pointless: the awaited process is dead, and all other live owners have responded. */
@@ -79,10 +93,10 @@ export class SessionGuarantees {
   /** The error text for the client. */
   reasonOf(read: PendingRead): string {
     const node = nodeOfActor(this.#context.actors.nameOf(this.awaitedBy(read)!));
-    const { minimum } = read.request.session!;
-    if (minimum?.fields !== undefined)
+    const missing = this.#missingVersion(read);
+    if (missing?.fields !== undefined)
       return `this session has seen fields of the key on ${node}, and the reachable replicas may lack some`;
-    return minimum === undefined
+    return missing === undefined
       ? `this session may have seen a newer version of the key on ${node}, which does not answer`
       : `this session has seen a newer version of the key: ${node} wrote it, and no reachable replica has it`;
   }

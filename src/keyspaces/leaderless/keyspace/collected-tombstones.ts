@@ -1,6 +1,6 @@
-import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
-import { isSameVersion, type KnownVersion } from '../../../storage/records/versions.ts';
+import type { SeenVersion } from '../../../storage/records/seen-version.ts';
+import { isSameVersion, type KnownVersion, newestStampOf } from '../../../storage/records/versions.ts';
 
 /**
  * The tombstones that this replica has recently garbage collected.
@@ -38,9 +38,11 @@ export class CollectedTombstones {
     return known !== undefined && isSameVersion(known, version);
   }
 
-  /** Whether the key is known to have been deleted after this timestamp. */
-  isDeletedAfter(slot: number, hash: number, stamp: Stamp): boolean {
-    return (this.#versions.get(idOf(slot, hash))?.dot.stamp ?? 0) > stamp;
+  /** Whether this version of the key is known to have been deleted, or to have expired, which keeps its timestamp. */
+  supersedes(slot: number, hash: number, { stamp, expiryStamp }: SeenVersion): boolean {
+    const known = this.#versions.get(idOf(slot, hash));
+    if (known === undefined) return false;
+    return known.dot.stamp > stamp || (known.dot.stamp === stamp && newestStampOf(known) >= expiryStamp);
   }
 }
 

@@ -1,6 +1,6 @@
 import type { ActorIndex } from '../../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
-import type { SessionRequirement } from '../../../commands/core/key-operation.ts';
+import type { KeyOperation, SessionRequirement } from '../../../commands/core/key-operation.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { forEachLimit } from '../../../lib/for-each-limit.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
@@ -57,8 +57,8 @@ export class LeaderlessSession implements SessionState {
   #maxElsewhere = 2 * LATEST_ELSEWHERE;
   /** The processes that hold versions which the session has seen but does not track individually. */
   #holders: readonly ActorIndex[] = [];
-  /** This node's latest timestamp when it learned of the holders. */
-  #holdersKnownAt: Stamp = NO_STAMP;
+  /** No version that the holders stand for has a later timestamp. */
+  #holdersUpTo: Stamp = NO_STAMP;
   /**
    * Whether this process is a holder. The session then tracks no local versions, so busy connections cost almost
    * nothing.
@@ -78,18 +78,25 @@ export class LeaderlessSession implements SessionState {
   }
 
   /**
-   * What an operation on this key must not miss. If it is forwarded, as to the slot's first owner, that includes the
+   * What an operation must not miss of this key. If it is forwarded, as to the slot's first owner, that includes the
    * untracked versions of this process: the operation may overtake their replication.
    */
-  requirementOf(slot: number, key: Uint8Array, isForwarded: boolean): SessionRequirement {
-    this.#dropSyncedHolders();
+  requirementOf({ kind, slot }: KeyOperation, key: Uint8Array, isForwarded: boolean): SessionRequirement {
     const minimum = this.#versionOf(slot, key, isForwarded);
-    const holders = this.#holders;
+    // A transaction has one list of holders for all its keys.
+    const holders = this.#holdersBeyond(kind === 'transaction' ? undefined : minimum);
     const afterStamp = this.#context.stamps.last;
     if (!isForwarded || !this.#reliesOnLocalStore()) return { minimum, holders, afterStamp };
-    // A coordinator that is given a minimum does not query the holders.
+    // A coordinator of release 0.7.0 that is given a minimum does not query the holders.
     if (holders.length > 0) return { minimum, holders: [...holders, this.#context.self], afterStamp };
     return { minimum: minimum ?? this.#untrackedVersionOf(slot, key), holders, afterStamp };
+  }
+
+  /** The holders that may have more of a key than its tracked version. A later live string supersedes all they have. */
+  #holdersBeyond(seen: SeenVersion | undefined): readonly ActorIndex[] {
+    this.#dropSyncedHolders();
+    if (this.#holders.length === 0 || seen === undefined || seen.fields !== undefined) return this.#holders;
+    return seen.stamp > this.#holdersUpTo && seen.absentAtMs > this.#context.clock.wallMs() ? [] : this.#holders;
   }
 
   /**
@@ -216,10 +223,8 @@ export class LeaderlessSession implements SessionState {
   #isNewEnough(store: RecordStore, slot: number, hash: number, ref: RecordRef): boolean {
     const { clock, self } = this.#context;
     const seen = this.#elsewhere?.get(slot, hash);
-    if (seen === undefined) {
-      this.#dropSyncedHolders();
-      return this.#holders.every(holder => holder === self);
-    }
+    if (this.#holdersBeyond(seen).some(holder => holder !== self)) return false;
+    if (seen === undefined) return true;
     if (seen.fields !== undefined) return false;
     if (!holdsAtLeast(store, ref, seen, clock.wallMs())) return false;
     this.caughtUp(slot, hash);
@@ -231,7 +236,7 @@ export class LeaderlessSession implements SessionState {
    * session no longer needs to query them.
    */
   #dropSyncedHolders(): void {
-    if (this.#holders.length === 0 || this.#keyspace.syncWatermark.upTo < this.#holdersKnownAt) return;
+    if (this.#holders.length === 0 || this.#keyspace.syncWatermark.upTo < this.#holdersUpTo) return;
     const { actors, peers, processes } = this.#context;
     const names = this.#holders.map(holder => actors.nameOf(holder));
     const arePresent = names.every(name => processes.actorOf(nodeOfActor(name)) === name);
@@ -256,7 +261,7 @@ export class LeaderlessSession implements SessionState {
   }
 
   #encodeToken(): Uint8Array | undefined {
-    const { self } = this.#context;
+    const { self, stamps } = this.#context;
     this.#dropSyncedHolders();
     this.#dropSynced();
     const here = [...this.#here.entries()].map(key => ({
@@ -266,7 +271,8 @@ export class LeaderlessSession implements SessionState {
     const keys = [...here, ...this.#elsewhereByAge().slice(-MAX_IN_TOKEN)];
     const holders = this.#holdsUntracked() ? [...new Set([...this.#holders, self])] : this.#holders;
     // A node that is cut off has not seen this node's timestamps, and must still order later writes after them.
-    const heldUpTo = holders.length > 0 ? this.#context.stamps.last : undefined;
+    const upTo = this.#holdsUntracked() ? stamps.last : this.#holdersUpTo;
+    const heldUpTo = holders.length > 0 ? upTo : undefined;
     return keys.length + holders.length === 0
       ? undefined
       : Uint8Array.from(this.#shared.seen.encodeToken({ holders, keys, heldUpTo }));
@@ -278,7 +284,8 @@ export class LeaderlessSession implements SessionState {
     this.#hasRestored = true;
     if (heldUpTo !== undefined) this.#observe(heldUpTo);
     this.#holders = [...new Set([...this.#holders, ...holders])].slice(-MAX_HOLDERS);
-    if (holders.length > 0) this.#holdersKnownAt = stamps.last;
+    const upTo = Math.min(heldUpTo ?? stamps.last, stamps.last);
+    if (holders.length > 0) this.#holdersUpTo = Math.max(this.#holdersUpTo, upTo);
     for (const { slot, hash, version } of keys) {
       const known = this.#elsewhere?.get(slot, hash);
       this.recordRemote(slot, hash, known === undefined ? version : mergeSeen(actors, version, known, clock.wallMs()));
