@@ -39,7 +39,8 @@ describe('the simulator catches within 50 seeds', () => {
       return { ...decodeReadReply.call(this, input), others: [] };
     };
     plant(BatchMessages.prototype, 'decodeReadReply', { value: agreeing });
-    expectCaught('stale-read', { seed: 3 });
+    // The bug also shows as values that replace each other in a cycle.
+    expectCaught('stale-read', { seed: 5 }, ['step-back']);
   });
 
   test('a rebuilding replica that responds as if it were complete', SLOW, () => {

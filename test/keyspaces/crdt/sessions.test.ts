@@ -234,6 +234,7 @@ describe('when the node that has served a session is gone, the session', () => {
 describe('a planted bug is detected in these replies', () => {
   it('a node that serves a session with whatever it has', () => {
     plant(SessionGuarantees.prototype, 'isSatisfiedLocally', { value: () => true });
+    plant(SessionGuarantees.prototype, 'awaitedBy', { value: () => undefined });
     expect(afterDeathOfOnlyCopy()).toBe('late');
   });
 
