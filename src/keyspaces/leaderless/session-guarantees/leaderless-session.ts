@@ -57,6 +57,8 @@ export class LeaderlessSession implements SessionState {
   #maxElsewhere = 2 * LATEST_ELSEWHERE;
   /** The processes that hold versions which the session has seen but does not track individually. */
   #holders: readonly ActorIndex[] = [];
+  /** This node's latest timestamp when it learned of the holders. One with a slow clock writes below the watermark. */
+  #holdersKnownAt: Stamp = NO_STAMP;
   /** No version that the holders stand for has a later timestamp. */
   #holdersUpTo: Stamp = NO_STAMP;
   /**
@@ -236,7 +238,7 @@ export class LeaderlessSession implements SessionState {
    * session no longer needs to query them.
    */
   #dropSyncedHolders(): void {
-    if (this.#holders.length === 0 || this.#keyspace.syncWatermark.upTo < this.#holdersUpTo) return;
+    if (this.#holders.length === 0 || this.#keyspace.syncWatermark.upTo < this.#holdersKnownAt) return;
     const { actors, peers, processes } = this.#context;
     const names = this.#holders.map(holder => actors.nameOf(holder));
     const arePresent = names.every(name => processes.actorOf(nodeOfActor(name)) === name);
@@ -284,8 +286,10 @@ export class LeaderlessSession implements SessionState {
     this.#hasRestored = true;
     if (heldUpTo !== undefined) this.#observe(heldUpTo);
     this.#holders = [...new Set([...this.#holders, ...holders])].slice(-MAX_HOLDERS);
-    const upTo = Math.min(heldUpTo ?? stamps.last, stamps.last);
-    if (holders.length > 0) this.#holdersUpTo = Math.max(this.#holdersUpTo, upTo);
+    if (holders.length > 0) {
+      this.#holdersKnownAt = stamps.last;
+      this.#holdersUpTo = Math.max(this.#holdersUpTo, heldUpTo ?? stamps.last);
+    }
     for (const { slot, hash, version } of keys) {
       const known = this.#elsewhere?.get(slot, hash);
       this.recordRemote(slot, hash, known === undefined ? version : mergeSeen(actors, version, known, clock.wallMs()));
