@@ -69,7 +69,9 @@ export function dotsOf({ dot, expiry, counter }: StoredRecord): readonly Dot[] {
  * join of both vectors, and, for the same version, the expiry with the higher dot.
  *
  * - A superseded version never wins over its successor, because timestamps respect causality (invariant 2).
- * - The merge is commutative, associative and idempotent (invariant 3), which a definition by cases would not be.
+ * - The merge is commutative, associative and idempotent (invariant 3), which a definition by cases would not be. In
+ *   one case the order matters: a later expiry replaces `DELETED` only if no counter has recorded that deletion yet.
+ *   Replicas still converge, because the counter that has recorded it wins.
  * - Two records of one version have the same value (invariant 1), unless a replica dropped it after an expiry. A record
  *   with a later expiry then restores it.
  * - The increments of both records count, and so do their additions to a HyperLogLog (`mergeCounters`).

@@ -3,7 +3,7 @@ import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
 import { MalformedMessageError, readerOf } from '../../../src/lib/byte-reader.ts';
 import { ByteWriter } from '../../../src/lib/byte-writer.ts';
 import { mergeRecords } from '../../../src/storage/records/record.ts';
-import { raisedIn, recordIn, run } from './hyperloglog-replicas.ts';
+import { AT, EXPIRY_MS, raisedIn, recordIn, run } from './hyperloglog-replicas.ts';
 
 // A step is a kind, a replica, and the source of a merge or how far the clock jumps. The nth write raises register n.
 
@@ -18,6 +18,28 @@ it('An addition does not carry deleted registers into a sketch that survives the
     ['merge', 2, 1],
   ]);
   expect(raisedIn(recordIn(stores[2]!)?.value)).toEqual([2]);
+});
+
+it('A later EXPIRE undoes the eviction of a SET, but not once an addition has met the eviction, and replicas converge', () => {
+  const replicas = run([
+    ['set', 0, 0],
+    ['merge', 1, 0],
+    ['merge', 2, 0],
+    ['evict', 0, 0],
+    ['raise', 2, 0],
+  ]);
+  const { stores } = replicas;
+  stores[1]!.setExpiry(...AT, EXPIRY_MS, 3, 1);
+  replicas.merge(1, 0);
+  replicas.merge(1, 2);
+  replicas.merge(0, 2);
+  expect(raisedIn(recordIn(stores[1]!)?.value)).toEqual([0, 2]);
+  expect(recordIn(stores[0]!)?.value).toBeUndefined();
+  expect(stores[0]!.digests.bySlot.of(0)).not.toEqual(stores[1]!.digests.bySlot.of(0));
+  replicas.merge(0, 1);
+  expect(recordIn(stores[0]!)?.value).toBeUndefined();
+  replicas.merge(1, 0);
+  expect(stores[0]!.digests.bySlot.of(0)).toEqual(stores[1]!.digests.bySlot.of(0));
 });
 
 /** Replicas 0 and 1 have added different registers to one expiring sketch, and dropped it. Replica 2 has persisted it. */

@@ -1,8 +1,9 @@
 import fc from 'fast-check';
 import { expect } from 'vitest';
+import type { Dot } from '../../../src/cluster/clocks/vector-clock.ts';
 import { HyperLogLog, isHyperLogLog, REGISTERS } from '../../../src/protocol/hyperloglog/hyperloglog.ts';
 import { RecordStore } from '../../../src/storage/record-store.ts';
-import { DELETED, NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
+import { DELETED, isSameDot, NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
 import { isSameVersion, storedVersionOf } from '../../../src/storage/records/versions.ts';
 import { someActors } from './records.ts';
 
@@ -39,6 +40,8 @@ export class Replicas {
   readonly stores = Array.from({ length: REPLICAS }, () => this.newStore());
   readonly #writes: ReadonlySet<Write>[] = new Array(REPLICAS).fill(new Set());
   readonly #clocks: number[] = new Array(REPLICAS).fill(0);
+  /** The evictions and `EXPIRE`s of versions that nothing has been added to. */
+  readonly #expiries: { readonly kind: Kind; readonly version: Dot; readonly stamp: number }[] = [];
   #count = 0;
   /** False once a replica has dropped an expired value, which may have been the only copy of an addition. */
   #mustKeep = true;
@@ -71,16 +74,29 @@ export class Replicas {
     } else if (kind === 'text' || kind === 'delete') {
       this.#log(at, 'removal');
       store.putValue(...AT, kind === 'text' ? Buffer.from('12') : undefined, stamp, at, NEVER);
-    } else if (kind === 'evict' && held?.value !== undefined) {
+    } else if (kind === 'evict' && this.#admitExpiry(kind, held, stamp)) {
       this.#log(at, 'removal');
       store.setExpiry(...AT, DELETED, stamp, at);
-    } else if (kind === 'expire' && held?.value !== undefined) {
+    } else if (kind === 'expire' && this.#admitExpiry(kind, held, stamp)) {
       store.setExpiry(...AT, n === 0 ? NEVER : EXPIRY_MS, stamp, at);
     } else if (kind === 'drop') {
       if (store.expiry.dropExpiredValue(...AT, EXPIRY_MS)) this.#mustKeep = false;
     } else if (kind === 'add' && !isHyperLogLog(held?.value ?? Buffer.of())) {
       store.addUnits(...AT, 10n ** 17n, dot, 0);
     }
+  }
+
+  /**
+   * Before the first addition, an eviction is an expiry like any other, and a later `EXPIRE` undoes it. The key may
+   * then stay or go, which `check` cannot express. So the second step of that race is left out; it has its own test.
+   */
+  #admitExpiry(kind: 'evict' | 'expire', held: StoredRecord | undefined, stamp: number): boolean {
+    if (held?.value === undefined) return false;
+    if (held.counter !== undefined) return true;
+    const rivals = this.#expiries.filter(other => other.kind !== kind && isSameDot(other.version, held.dot));
+    if (rivals.some(other => (kind === 'expire' ? stamp >= other.stamp : other.stamp >= stamp))) return false;
+    this.#expiries.push({ kind, version: held.dot, stamp });
+    return true;
   }
 
   #log(at: number, kind: Write['kind']): number {
