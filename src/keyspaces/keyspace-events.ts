@@ -70,17 +70,6 @@ export class KeyspaceEvents {
     };
   }
 
-  /** Wraps the sink of a command on a CRDT collection, so that its success publishes these events. */
-  publishingAfterCall({ db, key }: KeyOperation, events: readonly KeyEvent[], sink: OutcomeSink): OutcomeSink {
-    if (events.length === 0) return sink;
-    return {
-      complete: outcome => {
-        sink.complete(outcome);
-        if (outcome.status === 'replied') for (const event of events) this.publish(db, Buffer.from(key), event);
-      },
-    };
-  }
-
   /**
    * Returns the callback for keys that a leaderless replica has expired; undefined while notifications are off. Every
    * replica expires a key, and only the first live one publishes that.

@@ -99,5 +99,6 @@ export class Runs {
 
 function hasShortReply(operation: KeyOperation): boolean {
   if (operation.kind === 'write') return operation.mutation.kind === 'add' || operation.mutation.returnBefore !== true;
-  return operation.kind === 'call' && (operation.command?.mayGrow === true || namesDeletedBy(operation) !== undefined);
+  const call = operation.kind === 'transaction' ? operation.call : undefined;
+  return call !== undefined && (call.command?.mayGrow === true || namesDeletedBy(call) !== undefined);
 }

@@ -1,8 +1,15 @@
 import { describe, test } from 'vitest';
+import { CollectionChanges } from '../../src/keyspaces/crdt/collection-changes.ts';
 import { CrdtCollections } from '../../src/keyspaces/crdt/crdt-collections.ts';
 import { valueOfExpiry } from '../../src/keyspaces/crdt/expiry-crdt.ts';
 import { FieldIndexer } from '../../src/keyspaces/crdt/field-indexer.ts';
-import { deletionOf, expiryChangeOf, expiryDeletionOf } from '../../src/keyspaces/crdt/record-changes.ts';
+import type { FieldRecords, KeyState } from '../../src/keyspaces/crdt/field-records.ts';
+import {
+  deletionOf,
+  expiryChangeOf,
+  expiryDeletionOf,
+  type RecordChange,
+} from '../../src/keyspaces/crdt/record-changes.ts';
 import { TombstoneBatch } from '../../src/keyspaces/leaderless/tombstones/tombstone-batch.ts';
 import { fieldKeyOf, isFieldKey } from '../../src/lib/field-key.ts';
 import { type FaultRates, NO_FAULTS, type SimulationOptions } from '../../src/sim/index.ts';
@@ -14,6 +21,25 @@ import { fieldsIn, partitionedFields } from './field-runs.ts';
 import { expectCaught } from './planting.ts';
 
 const { merge } = RecordStore.prototype;
+
+/** Alters the changes of each command that writes to a collection. */
+function plantInWrites(
+  alter: (changes: RecordChange[], state: KeyState, records: FieldRecords) => RecordChange[],
+): void {
+  const { of } = CollectionChanges.prototype;
+  const { stateOf } = CrdtCollections.prototype;
+  let records: FieldRecords;
+  const noting: typeof stateOf = function (this: CrdtCollections, ...args) {
+    records = this.records;
+    return stateOf.apply(this, args);
+  };
+  const altering: typeof of = function (this: CollectionChanges, state, ...rest) {
+    const changes = of.call(this, state, ...rest);
+    return typeof changes === 'string' || changes.length === 0 ? changes : alter(changes, state, records);
+  };
+  plant(CrdtCollections.prototype, 'stateOf', { value: noting });
+  plant(CollectionChanges.prototype, 'of', { value: altering });
+}
 
 /** Five seconds in one keyspace, with only the faults that a bug needs. */
 function briefly(db: number, seed: number, faults: Partial<FaultRates> = {}): Partial<SimulationOptions> {
@@ -81,18 +107,10 @@ describe('the simulator catches within 50 seeds', () => {
   });
 
   test('a write that deletes the fields which have expired as far as its node knows', SLOW, () => {
-    const { call } = CrdtCollections.prototype;
-    const trusting: typeof call = function (this: CrdtCollections, operation, string, moment, ...rest) {
-      const effect = call.call(this, operation, string, moment, ...rest);
-      if (effect.changes.length === 0) return effect;
-      const { key, visible } = this.stateOf(operation.key, moment.nowMs);
-      const expired = this.records.fieldsOf(key).filter(field => this.records.hasExpired(field, visible.cutoffMs));
-      return {
-        ...effect,
-        changes: [...expired.map(({ name }) => deletionOf(fieldKeyOf(key, name))), ...effect.changes],
-      };
-    };
-    plant(CrdtCollections.prototype, 'call', { value: trusting });
+    plantInWrites((changes, { key, visible }, records) => {
+      const expired = records.fieldsOf(key).filter(field => records.hasExpired(field, visible.cutoffMs));
+      return [...expired.map(({ name }) => deletionOf(fieldKeyOf(key, name))), ...changes];
+    });
     expectCaught('lost-write', { ...partitionedFields(2), seed: 3 });
   });
 
@@ -112,20 +130,11 @@ describe('the simulator catches within 50 seeds', () => {
     { what: 'moves the expiry by a millisecond', kind: 'invented-value', changed: (atMs: number) => atMs + 1 },
     { what: 'removes the expiry', kind: 'lost-write', changed: () => NEVER },
   ] as const)('a write that $what', ({ kind, changed }) => {
-    const { call } = CrdtCollections.prototype;
-    const meddling: typeof call = function (this: CrdtCollections, operation, string, moment, ...rest) {
-      const effect = call.call(this, operation, string, moment, ...rest);
-      const { key, stats } = this.stateOf(operation.key, moment.nowMs);
-      if (effect.changes.length === 0 || stats === undefined || stats.atMs <= moment.nowMs) return effect;
-      const change = expiryChangeOf(
-        key,
-        0,
-        valueOfExpiry({ atMs: changed(stats.atMs), cutoffMs: stats.cutoffMs }),
-        moment.nowMs,
-      );
-      return { ...effect, changes: [...effect.changes, change] };
-    };
-    plant(CrdtCollections.prototype, 'call', { value: meddling });
+    plantInWrites((changes, { key, stats, nowMs }) => {
+      if (stats === undefined || stats.atMs <= nowMs) return changes;
+      const expiry = valueOfExpiry({ atMs: changed(stats.atMs), cutoffMs: stats.cutoffMs });
+      return [...changes, expiryChangeOf(key, 0, expiry, nowMs)];
+    });
     expectCaught([kind, 'stale-read'], briefly(1, 3));
   });
 

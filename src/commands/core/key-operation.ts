@@ -9,7 +9,7 @@ import type { Caller } from './caller.ts';
 import type { RegisteredCommand } from './registered-command.ts';
 
 /** One client operation on one key, or a transaction on one slot, with the R and W of its connection. */
-export type KeyOperation = ReadOperation | WriteOperation | KeyCall | SlotTransaction;
+export type KeyOperation = ReadOperation | WriteOperation | SlotTransaction;
 
 interface OperationBase {
   readonly db: number;
@@ -57,22 +57,11 @@ export interface WriteOperation extends OperationBase {
   readonly mutation: Mutation;
 }
 
-/** A command on hashes, sets or sorted sets, as the client sent it. */
+/** A command with its arguments. */
 export interface Call {
-  /** Looked up once, where the call enters this node. Undefined if a peer has sent a command that this node lacks. */
+  /** Undefined if a peer has sent a command that this node lacks. */
   readonly command: RegisteredCommand | undefined;
   readonly args: readonly Buffer[];
-  /** The RESP version of the reply. */
-  readonly protocol: 2 | 3;
-}
-
-/** A call on a single key. A replica of the key executes it and returns the reply. */
-export interface KeyCall extends OperationBase, Call {
-  readonly kind: 'call';
-  readonly isWrite: boolean;
-  /** W, and R for the preceding read. */
-  readonly need: ReplicaCount;
-  readonly readNeed: ReplicaCount;
 }
 
 /** A command, a script or a `MULTI` that runs at one instant. */
@@ -113,6 +102,40 @@ export interface SlotTransaction extends OperationBase, Transaction {
   readonly minimums?: readonly (SeenVersion | undefined)[];
   /** How often this node has run it, found keys that were not declared, and added them to `keys`. */
   readonly discardedRuns?: number;
+  /** Its only command, if that is on one collection. The arguments then tell which fields it needs. */
+  readonly call?: Call;
+}
+
+/** The transaction of one command on one hash, set or sorted set. */
+export function transactionOf(
+  call: Call,
+  protocol: 2 | 3,
+  { db, slot, key, need, readNeed, session }: CallTarget,
+): SlotTransaction {
+  return {
+    kind: 'transaction',
+    db,
+    slot,
+    key,
+    need,
+    readNeed,
+    session,
+    call,
+    commands: [call.args],
+    keys: [key],
+    protocol,
+    isWrite: call.command?.isWrite === true,
+    isMulti: false,
+    needsFirstOwner: false,
+    caller: undefined,
+  };
+}
+
+type CallTarget = Pick<SlotTransaction, 'db' | 'slot' | 'need' | 'readNeed' | 'session'> & { readonly key: Buffer };
+
+/** Whether the operation can access no key but its `key`. */
+export function hasOneKey(operation: KeyOperation): boolean {
+  return operation.kind !== 'transaction' || operation.call !== undefined;
 }
 
 /** Whether the operation may change its key. */
@@ -138,7 +161,6 @@ export function onThisClock(operation: KeyOperation, aheadMs: number): KeyOperat
 
 /** The operation's payload in bytes, excluding its key. */
 export function valueBytesOf(operation: KeyOperation): number {
-  if (operation.kind === 'call') return totalLength(operation.args);
   if (operation.kind === 'transaction') {
     const copied = operation.copies?.reduce((sum, { payload }) => sum + payload.length, 0) ?? 0;
     return operation.commands.reduce((sum, args) => sum + totalLength(args), copied);
@@ -148,8 +170,7 @@ export function valueBytesOf(operation: KeyOperation): number {
 
 /** The number of arguments that the coordinator's handlers get. Each may become a record. */
 export function argumentCountOf(operation: KeyOperation): number {
-  if (operation.kind === 'transaction') return totalLength(operation.commands);
-  return operation.kind === 'call' ? operation.args.length : 0;
+  return operation.kind === 'transaction' ? totalLength(operation.commands) : 0;
 }
 
 /**

@@ -3,9 +3,9 @@ import { FIRST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { isKeyEvent, type KeyEvent } from '../../types/dataset/key-events.ts';
 import type { Blocking } from './blocking.ts';
-import { type Command, type DatasetCommand, NO_KEYS } from './command.ts';
+import { type Command, NO_KEYS } from './command.ts';
 import { CommandNames } from './command-names.ts';
-import type { CommandContext, DatasetContext, ReplicaContext } from './context.ts';
+import type { CommandContext, ReplicaContext } from './context.ts';
 import { type CommandFlag, type CommandSpec, countedKeyIndexes, type KeyPositions, keyIndexes } from './description.ts';
 import { NEEDS_FUNCTIONS, needsStrong } from './errors.ts';
 import type { Server } from './server.ts';
@@ -25,7 +25,7 @@ export class RegisteredCommand implements CommandSpec {
   readonly hasKeys: boolean;
   /** Whether the command runs on the replicas when the client has selected a strong keyspace. */
   readonly runsInStateMachine: boolean;
-  /** Whether other keyspaces run it too, at one replica of its CRDT collections (`runOnFields`) instead of with `run`. */
+  /** Whether other keyspaces run it too, in a transaction on its CRDT collections instead of with `run`. */
   readonly isOnFields: boolean;
   /**
    * Whether other keyspaces can run it in a transaction on one slot, which takes only what has a form as CRDT records.
@@ -194,16 +194,6 @@ export class RegisteredCommand implements CommandSpec {
   destinationsOf(args: readonly Buffer[]): readonly Buffer[] {
     const stores = (flag: string): boolean => flag === 'insert' || flag === 'update';
     return this.keyIndexes(args).flatMap((index, i) => (this.keyFlags(args, i).some(stores) ? args[index]! : []));
-  }
-
-  /** Whether a replica can run this call on the fields of a CRDT collection. */
-  mayMerge(args: readonly Buffer[]): boolean {
-    return this.definition.crdt === true && this.acceptsArgumentCount(args.length);
-  }
-
-  /** Runs a call for which `mayMerge` is true. */
-  runOnFields(context: DatasetContext): void {
-    (this.definition as DatasetCommand).run(context);
   }
 
   /** The Redis key flags of one key of this call. @param index 0 for the first key. */

@@ -1,16 +1,9 @@
-import type { CommandFailed } from '../../commands/core/command-failures.ts';
-import type { Call } from '../../commands/core/key-operation.ts';
-import { SLICE_SIZE } from '../../commands/core/time-slicing.ts';
-import { CommandEvents } from '../../commands/execution/command-events.ts';
 import { Executor } from '../../commands/execution/executor.ts';
 import { assert } from '../../lib/assert.ts';
 import type { Random } from '../../lib/ports/random.ts';
-import { sum } from '../../lib/sum.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
-import { NEWEST_VERSION } from '../../protocol/redis/log-version.ts';
 import { BlockPool } from '../../protocol/resp/block-pool.ts';
-import { errorIn } from '../../protocol/resp/encoded-reply.ts';
 import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { LiveValue } from '../../storage/operations/outcome.ts';
 import type { RecordStore } from '../../storage/record-store.ts';
@@ -18,13 +11,9 @@ import { type Expiry, NEVER } from '../../storage/records/record.ts';
 import type { CrdtType } from '../../storage/records/value-type.ts';
 import { isExpiring } from '../../types/collections/interfaces.ts';
 import { Dataset } from '../../types/dataset/dataset.ts';
-import type { KeyEvent } from '../../types/dataset/key-events.ts';
 import { EditRecorder, type FieldEdit, type KeyEdits } from './edit-recorder.ts';
 import { fieldIn, idOfName, NO_VALUE, nameOf, scoreIn, typeOfName, valueOfScore } from './field-names.ts';
-import { MAX_ELEMENTS_OF_COMMAND, TOO_MANY_ELEMENTS, tooLittleMemory } from './limits.ts';
-
-/** A command iterates over its elements up to three times: to read, to store and to reply. */
-const MAX_SLICES = (3 * MAX_ELEMENTS_OF_COMMAND) / SLICE_SIZE;
+import type { KeyState } from './field-records.ts';
 
 /** Limits what one command may store, such as `RESTORE` of a highly compressed payload. */
 export const MAX_STORED_BYTES = 1 << 30;
@@ -46,7 +35,6 @@ const ENTRY_BYTES = 128;
 
 export interface CacheHost {
   readonly random: Random;
-  readonly commandFailed: CommandFailed;
   readonly workingMemory: WorkingMemory;
 }
 
@@ -55,14 +43,6 @@ export interface CachedField {
   readonly name: Buffer;
   readonly value: Buffer | undefined;
   readonly expiry?: Pick<Expiry, 'atMs'> | undefined;
-}
-
-/** The result of a command. */
-export interface Run {
-  /** Encoded. */
-  readonly reply: Buffer;
-  readonly edits: readonly KeyEdits[];
-  readonly events: readonly KeyEvent[];
 }
 
 /**
@@ -84,8 +64,6 @@ export class CollectionCache {
   #entryBytes = 0;
   /** The largest collection, with its size when it was loaded. */
   #largest: { readonly name: string; readonly bytes: number; idleTicks: number } | undefined;
-  #events: KeyEvent[] = [];
-  readonly #eventsOfCommand = new CommandEvents(({ event }) => this.#events.push(event));
 
   /** @param store the keyspace's store. */
   constructor(store: RecordStore, host: CacheHost) {
@@ -110,19 +88,24 @@ export class CollectionCache {
     return this.#entries.get(keyName(key));
   }
 
-  /** Replaces the key with all its fields that are visible at this expiry cutoff. */
-  load(key: Buffer, fields: readonly CachedField[], cutoffMs: number): void {
-    this.drop(key);
-    // Two oversized collections may not fit together.
-    if (this.#largest !== undefined && sum(fields.map(bytesOfField)) > this.#cachedLimit) this.#dropIfOversized();
-    const before = this.dataset.bytes;
-    this.put(key, fields);
-    this.keep(key, cutoffMs, this.dataset.bytes - before);
+  /** Whether the key is cached in this state. The sizes differ once a cached field has reached its own expiry. */
+  has({ key, visible }: KeyState): boolean {
+    return (
+      this.cutoffOf(key) === visible.cutoffMs &&
+      this.find(key)?.type === visible.type &&
+      this.sizeOf(key) === visible.size
+    );
+  }
+
+  /** Call this before loading a collection, while no other is in use. Two oversized ones may not fit together. */
+  makeRoom(bytes: number): void {
+    if (bytes > this.#cachedLimit) this.#dropIfOversized();
   }
 
   /** Records that the key has all its fields that are visible at this expiry cutoff, so that `touch` keeps it. */
-  keep(key: Buffer, cutoffMs: number, bytes = this.bytesOf(key)): void {
+  keep(key: Buffer, cutoffMs: number): void {
     const name = keyName(key);
+    const bytes = this.executor.keys.bytesOf(key);
     if (bytes > (this.#largest?.bytes ?? 0)) this.#largest = { name, bytes, idleTicks: 0 };
     this.#entries.set(name, cutoffMs);
     this.#entryBytes += ENTRY_BYTES + key.length;
@@ -164,16 +147,6 @@ export class CollectionCache {
 
   get #bytes(): number {
     return this.dataset.bytes + this.#entryBytes;
-  }
-
-  /** @returns an error unless the working memory allows this many copies of collections of this size. */
-  refusalOf(bytes: number, copies: number): string | undefined {
-    const { totalBytes } = this.#host.workingMemory.limits;
-    return copies * bytes > totalBytes ? tooLittleMemory(copies * bytes, totalBytes) : undefined;
-  }
-
-  bytesOf(key: Buffer): number {
-    return this.executor.keys.bytesOf(key);
   }
 
   /** The number of the key's elements. */
@@ -251,58 +224,4 @@ export class CollectionCache {
   dispose(): void {
     this.#reservation.release();
   }
-
-  /** Runs a command on hashes, sets or sorted sets to completion. */
-  run({ command, args, protocol }: Call, nowMs: number, wantsEvents = false): Run {
-    const { keys } = this.executor;
-    const reply = this.reply;
-    const server = { wallMs: () => nowMs, wallMicros: () => 1000 * nowMs };
-    const context = { args, reply, keys, server, keyspace: { countSteps: () => {} } };
-    reply.protocol = protocol;
-    this.dataset.shared.enter({
-      time: { ms: nowMs, offsetMs: 0 },
-      logVersion: NEWEST_VERSION,
-      limitBytes: MAX_STORED_BYTES,
-    });
-    const { limits } = this.#host.workingMemory;
-    keys.memory.begin(limits, Math.min(this.#bytes, limits.totalBytes / 2));
-    keys.beginRequest(true, wantsEvents ? this.#eventsOfCommand : undefined);
-    keys.events?.begin(command?.event, []);
-    const error = this.#runToEnd(args, () => {
-      if (command?.mayMerge(args)) command.runOnFields(context);
-      else reply.error('ERR this is not a command on hashes, sets or sorted sets');
-    });
-    if (error !== undefined) {
-      this.executor.abandon();
-      reply.truncate(0);
-      reply.error(error);
-    }
-    keys.endRequest();
-    const run = { reply: reply.takeCopy(), edits: this.edits.take(), events: this.#events };
-    this.#events = [];
-    if (error === undefined && !isOutOfMemory(run.reply)) return run;
-    for (const { key } of run.edits) this.drop(key);
-    return { reply: run.reply, edits: [], events: [] };
-  }
-
-  /** @returns the error if the command was aborted. It has then changed only the cache. */
-  #runToEnd(args: readonly Buffer[], command: () => void): string | undefined {
-    const executor = this.executor;
-    try {
-      executor.run(command);
-      while (executor.isRunning && executor.slices < MAX_SLICES) executor.proceed();
-      return executor.isRunning ? TOO_MANY_ELEMENTS : undefined;
-    } catch (error) {
-      return this.#host.commandFailed(args, error);
-    }
-  }
-}
-
-function bytesOfField({ name, value }: CachedField): number {
-  return name.length + (value?.length ?? 0);
-}
-
-/** Such a command may have reported edits that the executor has discarded. */
-function isOutOfMemory(reply: Buffer): boolean {
-  return errorIn(reply)?.startsWith('OOM') === true;
 }

@@ -1,8 +1,5 @@
-import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import { type HybridClock, type Stamp, stampAt, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
-import { isKeyword } from '../../commands/core/arguments.ts';
-import { RETHROW } from '../../commands/core/command-failures.ts';
-import type { Call, KeyCall } from '../../commands/core/key-operation.ts';
+import type { Call } from '../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import { asBuffer } from '../../lib/own-bytes.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
@@ -10,31 +7,30 @@ import { SeededRandom } from '../../lib/seeded-random.ts';
 import { WorkingMemory } from '../../lib/working-memory.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
 import { isCommutative, type Mutation } from '../../storage/operations/mutation.ts';
-import type { LiveValue, Outcome } from '../../storage/operations/outcome.ts';
+import type { LiveValue } from '../../storage/operations/outcome.ts';
 import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
 import type { ConflictJournal } from '../../storage/records/conflict-journal.ts';
 import { NEVER } from '../../storage/records/record.ts';
-import type { KeyEvent } from '../../types/dataset/key-events.ts';
-import { CacheLoader } from './cache-loader.ts';
 import { type CachedField, type CacheHost, CollectionCache } from './collection-cache.ts';
-import { CollectionChanges, type EditedCollection } from './collection-changes.ts';
-import { CollectionSnapshot } from './collection-snapshot.ts';
-import type { KeyEdits } from './edit-recorder.ts';
-import { cutoffOf, NO_EXPIRY, obsoleteLifetimes, pendingExpiryOf, resolveLifetimes } from './expiry-crdt.ts';
+import { CollectionChanges } from './collection-changes.ts';
+import { cutoffOf, obsoleteLifetimes, pendingExpiryOf, resolveLifetimes } from './expiry-crdt.ts';
 import { ALREADY_DUE } from './field-index.ts';
 import { FieldIndexer, type FieldListener, type RemovedField } from './field-indexer.ts';
 import { typeOfName } from './field-names.ts';
-import { FieldRecords, type KeyState, type LiveField, NOTHING_VISIBLE } from './field-records.ts';
+import { FieldRecords, type KeyState, type LiveField } from './field-records.ts';
 import { MAX_FIELDS, TOO_MANY_FIELDS, tooLittleMemory } from './limits.ts';
-import { isSizeQuery } from './named-fields.ts';
-import { opensDump, PagedDumps, PLAIN, readsPage } from './paged-dumps.ts';
-import { bytesAddedBy, deletionOf, expiryDeletionOf, type RecordChange } from './record-changes.ts';
+import { PagedDumps } from './paged-dumps.ts';
+import { deletionOf, expiryDeletionOf, type RecordChange } from './record-changes.ts';
 
 /** Up to three arguments per field (GEOADD), plus the command name, the key and options. */
 const MAX_ARGUMENTS = 3 * MAX_FIELDS + 8;
 
 /** An allowance for the heap that the deletion of a field takes until it is acknowledged. */
 const DELETION_BYTES = 1_024;
+
+/** A collection with more fields never has a compact encoding, nor a hash with a value of this size. */
+const MAX_COMPACT_FIELDS = 512;
+const LARGE_VALUE_BYTES = 8 << 10;
 
 /** The limit of fields that one sweep step deletes. */
 export const FIELDS_PER_SWEEP = 1_000;
@@ -54,14 +50,6 @@ export interface CommandTime {
   readonly nowMs: number;
   /** The command's changes get the timestamps that follow this one. */
   readonly lastStamp: Stamp;
-}
-
-/** A command's effect. The caller applies the changes in order within one event-loop iteration, or calls `uncache`. */
-export interface Effect {
-  /** Returned to the client once the changes are acknowledged. */
-  readonly outcome: Outcome;
-  readonly changes: readonly RecordChange[];
-  readonly events: readonly KeyEvent[];
 }
 
 /**
@@ -85,32 +73,28 @@ export function commandTimeOf(clock: Clock, stamps: HybridClock): CommandTime {
  *
  * Each field is a record, so replication, repair and tombstone garbage collection treat fields like keys. A small
  * collection may keep these records in one (`storage/field-maps.ts`), which `FieldRecords` hides. This class
- * turns records into what commands see, and commands into changes of records. A live string hides the fields of its
+ * turns records into what commands see, and mutations into changes of records. A live string hides the fields of its
  * key, so callers look for one first.
  */
 export class CrdtCollections implements FieldListener {
   readonly records: FieldRecords;
   readonly changes: CollectionChanges;
   readonly dumps: PagedDumps;
-  /** The TTL of collections that are created without one; 0 for none. */
-  defaultTtlMs = 0;
   readonly #store: RecordStore;
   readonly #host: CacheHost;
-  readonly #loader: CacheLoader;
   #cache: CollectionCache | undefined;
 
   constructor(
     store: RecordStore,
     conflicts: ConflictJournal,
-    host: CacheHost = { commandFailed: RETHROW, workingMemory: new WorkingMemory(), random: new SeededRandom(0) },
+    host: CacheHost = { workingMemory: new WorkingMemory(), random: new SeededRandom(0) },
   ) {
     this.#host = host;
     this.#store = store;
     this.records = new FieldRecords(store);
     store.fieldObserver = new FieldIndexer(store, this.records, this);
     this.changes = new CollectionChanges(store, this.records, conflicts);
-    this.dumps = new PagedDumps(host.workingMemory);
-    this.#loader = new CacheLoader(this.records);
+    this.dumps = new PagedDumps(store, this.records, host.workingMemory);
   }
 
   get cache(): CollectionCache {
@@ -150,77 +134,31 @@ export class CrdtCollections implements FieldListener {
     const state = this.stateOf(key, nowMs);
     const { type } = state.visible;
     if (type === undefined) return undefined;
-    const encoding = wantsEncoding ? this.#loader.encodingOf(this.cache, state) : '';
+    const encoding = wantsEncoding ? this.#encodingOf(state) : '';
     const collection = { type, encoding, hits: this.records.index.hitsOf(key) };
     return new DetachedValue(state.stats!.bytes, pendingExpiryOf(state.stats!, nowMs), undefined, collection);
   }
 
-  /**
-   * Runs a command. A write happens entirely before the key's expiry or entirely after it: a millisecond has 4,096
-   * timestamps, and fields timestamped after the expiry would outlive the others.
-   *
-   * @param string the key's live string.
-   * @param self the actor for increments.
-   */
-  call(
-    call: KeyCall,
-    string: LiveValue | undefined,
-    time: CommandTime,
-    self: ActorIndex,
-    wantsEvents: boolean,
-  ): Effect {
-    if (call.args.length > MAX_ARGUMENTS && call.isWrite) {
-      const error = call.command?.mayGrow ? TOO_MANY_FIELDS : this.refusalOfDeletions(call.args.length);
-      if (error !== undefined) return refusal(error);
+  /** Its first fields determine the encoding, so a large collection is not fully loaded. */
+  #encodingOf(state: KeyState): string | undefined {
+    const { cache, records } = this;
+    const { key, visible } = state;
+    if (!cache.has(state)) {
+      const fields = records.someOf(key, MAX_COMPACT_FIELDS + 1, field => records.isVisible(field, visible));
+      cache.drop(key);
+      cache.put(
+        key,
+        fields.map(field => ({ ...field, value: field.value.subarray(0, LARGE_VALUE_BYTES) })),
+      );
     }
-    const state = this.stateOf(call.key, time.nowMs);
-    if (state.visible.type !== undefined) this.records.index!.countHit(call.key);
-    const effect = this.#run(call, string, state, time.lastStamp, self, wantsEvents);
-    const atMs = pendingExpiryOf(state.stats ?? NO_EXPIRY, time.nowMs);
-    const isStraddling = atMs !== NEVER && wallMsOf(time.lastStamp + effect.changes.length) >= atMs;
-    if (!isStraddling || bytesAddedBy(effect.changes) === undefined) return effect;
-    this.cache.drop(state.key);
-    return this.#run(call, string, this.stateOf(call.key, atMs), stampAt(atMs) - 1, self, wantsEvents);
+    const { encoding } = cache.find(key)!;
+    cache.touch(key);
+    return encoding;
   }
 
-  #run(
-    call: KeyCall,
-    string: LiveValue | undefined,
-    state: KeyState,
-    lastStamp: Stamp,
-    self: ActorIndex,
-    wantsEvents: boolean,
-  ): Effect {
-    const { cache } = this;
-    const { key, nowMs, stats, visible } = state;
-    const expiryAtMs = pendingExpiryOf(stats ?? NO_EXPIRY, nowMs);
-    const direct = this.#replyWithoutCache(call, string, state, self);
-    if (direct !== undefined)
-      return { outcome: { status: 'replied', reply: direct, expiryAtMs }, changes: [], events: [] };
-    const unloaded = this.#load(call, string, state);
-    if (typeof unloaded === 'string') return refusal(unloaded);
-    const { reply, edits, events } = cache.run(call, nowMs, wantsEvents);
-    const edited = edits.find(each => each.key.equals(key));
-    // Only a faulty node would send a call that names other keys.
-    for (const each of edits) if (each !== edited) cache.drop(each.key);
-    const base =
-      string === undefined ? state : { ...state, visible: { ...NOTHING_VISIBLE, cutoffMs: visible.cutoffMs } };
-    const changes = edited ? this.changes.of(base, this.#edited(call, base, edited, unloaded), lastStamp, self) : [];
-    if (typeof changes === 'string' || edited?.isReplaced) cache.drop(key);
-    else cache.touch(key);
-    if (typeof changes === 'string') return refusal(changes);
-    if (edited !== undefined && string !== undefined) changes.push({ key, mutation: { kind: 'delete' } });
-    return { outcome: { status: 'replied', reply, expiryAtMs }, changes, events };
-  }
-
-  #replyWithoutCache(call: Call, string: LiveValue | undefined, state: KeyState, self: ActorIndex): Buffer | undefined {
-    const { type, size } = state.visible;
-    if (readsPage(call)) return this.dumps.read(call);
-    if (string !== undefined || type === undefined) return undefined;
-    if (isSizeQuery(call, type)) return Buffer.from(`:${size}\r\n`);
-    if (!opensDump(call)) return undefined;
-    const snapshot = new CollectionSnapshot(this.#store, this.records, state, !PLAIN.equals(call.args[2]!));
-    return this.dumps.open(snapshot, this.#store.actors.nameOf(self));
+  /** @returns an error for a write with too many arguments, so that it need not run to find that out. */
+  refusalOf({ command, args }: Call): string | undefined {
+    return command?.mayGrow && args.length > MAX_ARGUMENTS ? TOO_MANY_FIELDS : this.refusalOfDeletions(args.length);
   }
 
   /** @returns an error if this many deletions in one command would exceed the working memory. */
@@ -322,31 +260,4 @@ export class CrdtCollections implements FieldListener {
     this.#cache?.dispose();
     this.#cache = undefined;
   }
-
-  /** @returns as `CacheLoader.load`. */
-  #load(call: Call, string: LiveValue | undefined, state: KeyState): number | string {
-    if (string === undefined) return this.#loader.load(this.cache, call, state);
-    this.cache.drop(state.key);
-    this.cache.putString(state.key, string.valueInPlace());
-    return 0;
-  }
-
-  /** @param unloaded as returned by `#load`. */
-  #edited(call: Call, { key, nowMs, visible }: KeyState, edits: KeyEdits, unloaded: number): EditedCollection {
-    const { cache, defaultTtlMs } = this;
-    const { isReplaced } = edits;
-    const created = isReplaced || visible.type === undefined ? cache.find(key) : undefined;
-    const expiryAtMs = created && (created.expiryAtMs || (defaultTtlMs && nowMs + defaultTtlMs));
-    const size = cache.sizeOf(key) + unloaded;
-    return { isReplaced, edits: cache.editsOf(edits), size, isOverwrite: overwrites(call), expiryAtMs };
-  }
-}
-
-/** Whether the call is `RESTORE … REPLACE`, which also stores the results of multi-key commands. */
-function overwrites({ command, args }: Call): boolean {
-  return command?.fullName === 'restore' && args.slice(4).some(option => isKeyword(option, 'replace'));
-}
-
-function refusal(error: string): Effect {
-  return { outcome: { status: 'refused', error }, changes: [], events: [] };
 }

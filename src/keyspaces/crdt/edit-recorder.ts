@@ -27,15 +27,18 @@ export interface KeyEdits {
   readonly fields: Map<string, FieldEdit>;
 }
 
+export const NO_EDITS: ReadonlyMap<string, KeyEdits> = new Map();
+
 /** Collects the fields that a command changes in the cache, so that they can be written as CRDT records. */
 export class EditRecorder implements ChangeListener {
   #edits = new Map<string, KeyEdits>();
   /** Most commands change many fields of one key. */
   #last: KeyEdits | undefined;
 
-  /** Returns the edits since the last call. */
-  take(): readonly KeyEdits[] {
-    const edits = [...this.#edits.values()];
+  /** Returns the edits since the last call, by `keyName`. */
+  take(): ReadonlyMap<string, KeyEdits> {
+    const edits = this.#edits;
+    if (edits.size === 0) return NO_EDITS;
     this.#edits = new Map();
     this.#last = undefined;
     return edits;

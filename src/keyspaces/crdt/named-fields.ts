@@ -1,6 +1,7 @@
+import { isKeyword } from '../../commands/core/arguments.ts';
 import { type KeyPositions, keyIndexes } from '../../commands/core/description.ts';
 import type { Call } from '../../commands/core/key-operation.ts';
-import type { CrdtType } from '../../storage/records/value-type.ts';
+import type { CrdtType, ValueType } from '../../storage/records/value-type.ts';
 import { nameOf } from './field-names.ts';
 import { MAX_FIELD_BYTES, MAX_FIELDS } from './limits.ts';
 
@@ -28,7 +29,7 @@ const POSITIONS = new Map<string | undefined, KeyPositions>([
 ]);
 
 /** The commands that reply with the size of a collection, by its type. */
-const SIZE_COMMANDS = { hash: 'hlen', set: 'scard', zset: 'zcard' } as const;
+const SIZE_COMMANDS: Partial<Record<ValueType, string>> = { hash: 'hlen', set: 'scard', zset: 'zcard' };
 
 /** The commands that delete the fields that they name, with the type that they apply to. */
 const DELETIONS = new Map<string | undefined, CrdtType>([
@@ -61,8 +62,14 @@ export function namesFields(call: Call): boolean {
 }
 
 /** Whether the call only returns the size of a collection of this type. */
-export function isSizeQuery({ command, args }: Call, type: CrdtType): boolean {
-  return args.length === 2 && command?.fullName === SIZE_COMMANDS[type];
+export function isSizeQuery({ command, args }: Call, type: ValueType | undefined): boolean {
+  return args.length === 2 && type !== undefined && command?.fullName === SIZE_COMMANDS[type];
+}
+
+/** Whether the call changes only fields of one collection, and never the key as a whole. */
+export function changesOnlyFields({ command, args }: Call): boolean {
+  if (command?.fullName === 'restore') return !args.slice(4).some(option => isKeyword(option, 'replace'));
+  return command?.isOnFields === true && command.hasOneKey;
 }
 
 /** The last argument of `ZADD` and `GEOADD` is a member, whatever their options. */

@@ -2,8 +2,9 @@ import type { Call } from '../../commands/core/key-operation.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { errorReply } from '../../protocol/resp/encoded-reply.ts';
-import type { RecordRef } from '../../storage/record-store.ts';
-import type { CollectionSnapshot } from './collection-snapshot.ts';
+import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
+import { CollectionSnapshot } from './collection-snapshot.ts';
+import type { FieldRecords, KeyState } from './field-records.ts';
 
 /*
  * An export reads a large collection from one replica with forms of `DUMP` that clients cannot send:
@@ -33,28 +34,40 @@ interface Dump {
   idleTicks: number;
 }
 
-export function opensDump({ args, command }: Call): boolean {
-  return args.length === 3 && command?.fullName === 'dump';
-}
-
-export function readsPage({ args, command }: Call): boolean {
-  return args.length === 4 && command?.fullName === 'dump';
+/** Whether the call is one of these forms. */
+export function isPagedDump({ args, command }: Call): boolean {
+  return args.length > 2 && command?.fullName === 'dump';
 }
 
 /** The snapshots of collections that exports are reading from this replica. */
 export class PagedDumps {
   readonly #dumps = new Map<string, Dump>();
+  readonly #store: RecordStore;
+  readonly #records: FieldRecords;
   readonly #memory: WorkingMemory;
   readonly #preserved: Reservation;
   #count = 0;
 
-  constructor(memory: WorkingMemory) {
+  constructor(store: RecordStore, records: FieldRecords, memory: WorkingMemory) {
+    this.#store = store;
+    this.#records = records;
     this.#memory = memory;
     this.#preserved = new Reservation(memory, 'external');
   }
 
-  /** @param actor identifies this process. @returns the reply. */
-  open(snapshot: CollectionSnapshot, actor: string): Buffer {
+  /**
+   * @param state undefined unless clients see a collection under the key.
+   * @param actor identifies this process.
+   * @returns the reply; undefined if there is nothing to take a snapshot of.
+   */
+  replyTo(args: readonly Buffer[], state: KeyState | undefined, actor: string): Buffer | undefined {
+    if (args.length > 3) return this.#read(String(args[2]), Number(args[3]));
+    return (
+      state && this.#open(new CollectionSnapshot(this.#store, this.#records, state, !PLAIN.equals(args[2]!)), actor)
+    );
+  }
+
+  #open(snapshot: CollectionSnapshot, actor: string): Buffer {
     const unused = [...this.#dumps].filter(([, { bytes }]) => bytes.length === 0);
     if (unused.length >= MAX_UNUSED) this.#dumps.delete(unused[0]![0]);
     const id = `${actor}:${this.#count++}`;
@@ -64,12 +77,11 @@ export class PagedDumps {
 
   /** Whether the call reads a snapshot that this replica does not have. Another one may. */
   lacks(call: Call): boolean {
-    return readsPage(call) && !this.#dumps.has(String(call.args[2]));
+    return isPagedDump(call) && call.args.length > 3 && !this.#dumps.has(String(call.args[2]));
   }
 
-  /** @returns the reply. */
-  read({ args }: Call): Buffer {
-    const [dump, page] = [this.#dumps.get(String(args[2])), Number(args[3])];
+  #read(id: string, page: number): Buffer {
+    const dump = this.#dumps.get(id);
     if (dump?.page === page - 1) Object.assign(dump, { page, bytes: dump.snapshot.take(), idleTicks: 0 });
     return dump?.page === page ? Buffer.concat([PAGE_MARK, dump.bytes]) : errorReply(`ERR ${NO_SUCH_DUMP}`);
   }

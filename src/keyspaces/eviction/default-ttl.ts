@@ -19,9 +19,14 @@ export function withDefaultExpiry(
   return changes.flatMap((change): readonly RecordChange[] => {
     const { key, mutation } = change;
     if (mutation !== written) return [change];
-    if (mutation.kind === 'set' && mutation.expiry === NEVER && !mutation.staysPersistent)
-      return [{ key, mutation: { ...mutation, expiry: atMs } }];
+    if (mutation.kind === 'set') return [{ key, mutation: withExpiryUnlessSet(mutation, atMs) }];
     const isNewCounter = mutation.kind === 'add' && before === undefined;
     return isNewCounter ? [change, { key, mutation: { kind: 'expire', atMs, condition: 'always' } }] : [change];
   });
+}
+
+/** The same for a write that is no increment. */
+export function withExpiryUnlessSet(mutation: Mutation, atMs: number): Mutation {
+  const lacksExpiry = mutation.kind === 'set' && mutation.expiry === NEVER && !mutation.staysPersistent;
+  return lacksExpiry ? { ...mutation, expiry: atMs } : mutation;
 }

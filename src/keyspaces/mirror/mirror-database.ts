@@ -1,11 +1,14 @@
 import { stampAt, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
 import type { Unavailable } from '../../commands/core/context.ts';
-import type { SlotTransaction } from '../../commands/core/key-operation.ts';
-import { isWrite, type KeyCall, type KeyOperation } from '../../commands/core/key-operation.ts';
+import {
+  isWrite,
+  type KeyOperation,
+  type SlotTransaction,
+  type WriteOperation,
+} from '../../commands/core/key-operation.ts';
 import type { ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-interfaces/replication.ts';
-import { fieldKeyOf } from '../../lib/field-key.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import type { KeyWatcher } from '../../storage/observers.ts';
 import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
@@ -22,7 +25,7 @@ import {
   WRITTEN,
 } from '../../storage/operations/outcome.ts';
 import { keysInSlot, pageOfKeys, sizesOf } from '../crdt/all-keys.ts';
-import type { CrdtCollections, Effect, SweepStep } from '../crdt/crdt-collections.ts';
+import type { CrdtCollections, SweepStep } from '../crdt/crdt-collections.ts';
 import type { Sweep } from '../crdt/expired-collections.ts';
 import { bytesAddedBy, deletionOf } from '../crdt/record-changes.ts';
 import { type ConvergenceResult, describeEmpty, type KeyedDatabase, NEEDS_PEERS } from '../database.ts';
@@ -46,7 +49,6 @@ import { MergeLock } from './merge-lock.ts';
 import type { MirrorMessage, MirrorMessages } from './messages.ts';
 import { MirrorKeyspace } from './mirror-keyspace.ts';
 import { MirrorSession } from './mirror-session.ts';
-import { withDeletionsOf } from './named-deletions.ts';
 import { Stability } from './stability.ts';
 import { StableTombstones } from './stable-tombstones.ts';
 import { WaitingOperations } from './waiting-operations.ts';
@@ -307,50 +309,33 @@ export class MirrorDatabase implements KeyedDatabase {
     if (operation.kind === 'read')
       return sink.complete({ status: 'read', found: this.keyspace.find(slot, key, operation.maxValueBytes > 0) });
     const refusal = isWrite(operation) ? this.#refusalOf(operation) : undefined;
-    if (refusal !== undefined) this.#refuse(operation, refusal, sink);
-    else if (operation.kind === 'call') this.#call(operation, sink);
-    else if (operation.kind === 'transaction') this.#transact(operation, sink);
-    else this.#acknowledge(this.keyspace.change(slot, key, operation.mutation), sink);
+    if (refusal === undefined) this.#transact(operation, sink);
+    else this.#refuse(operation, refusal, sink);
   }
 
-  #call(operation: KeyCall, sink: OutcomeSink): void {
-    const { outcome, changes, events } = this.keyspace.call(operation);
-    const publishing = this.#host.keyspaceEvents.publishingAfterCall(operation, events, sink);
-    this.#apply(operation, { outcome, changes }, sink, publishing, () => this.collections.uncache(operation.key));
-  }
-
-  #transact(operation: SlotTransaction, sink: OutcomeSink): void {
-    const { keyspace } = this;
-    const deletesMissing = !keyspace.hasTooManyTombstones;
+  #transact(operation: WriteOperation | SlotTransaction, sink: OutcomeSink): void {
+    // What is missing or expired here may be live on another node, so its deletion writes too, memory permitting.
+    const deletesMissing = !this.keyspace.hasTooManyTombstones;
     const effect = this.transactions.run(operation, {
-      hasPeers: this.#peers().length > 1,
-      deletesMissing,
-      amend: ({ state, removedNames }, changes) =>
-        deletesMissing ? withDeletionsOf(removedNames, state, changes, keyspace) : changes,
+      hasPeers: !this.isSingleNode,
+      deletesMissingKeys: deletesMissing,
+      deletesMissingFields: deletesMissing,
+      repeatsDeletions: false,
     });
-    this.#apply(operation, effect, sink, effect.publishingTo(sink), effect.discard);
-  }
-
-  /** @param refused is called if the changes are not applied. */
-  #apply(
-    operation: KeyCall | SlotTransaction,
-    { outcome, changes }: Pick<Effect, 'outcome' | 'changes'>,
-    sink: OutcomeSink,
-    publishing: OutcomeSink,
-    refused: () => void,
-  ): void {
-    if (!operation.isWrite && changes.length === 0) return publishing.complete(outcome);
-    const bytes = bytesAddedBy(changes);
+    const { outcome, changes } = effect;
+    if (!isWrite(operation)) return effect.publishingTo(sink).complete(outcome);
+    // `#refusalOf` has admitted the value of a mutation.
+    const bytes = operation.kind === 'write' ? undefined : bytesAddedBy(changes);
     const refusal =
       (bytes === undefined ? undefined : (this.#outOfMemoryError(bytes) ?? this.#diskRefusal(bytes))) ??
       refusalOfRewrites(this.keyspace, operation.slot, changes, this.#host.self.name);
     if (refusal !== undefined) {
-      refused();
-      return this.#refuse(operation, refusal, refusal instanceof AwaitsSpace ? sink : publishing);
+      effect.discard();
+      return this.#refuse(operation, refusal, sink);
     }
     this.keyspace.applyAll(operation.slot, changes);
     // Even without changes: this may be the retry of a write that was applied but not acknowledged.
-    this.#acknowledge(outcome, publishing);
+    this.#acknowledge(outcome, effect.publishingTo(sink));
   }
 
   #refuse(operation: KeyOperation, refusal: Outcome, sink: OutcomeSink): void {
@@ -458,21 +443,11 @@ export class MirrorDatabase implements KeyedDatabase {
   #refusalOf(operation: KeyOperation): Outcome | undefined {
     if (operation.deadlineMs !== undefined && this.#host.clock.wallMs() > operation.deadlineMs) return PAST_DEADLINE;
     const declined = this.#declineReason();
-    if (declined !== undefined || operation.kind !== 'write') return declined;
-    if (operation.mutation.kind === 'delete') return this.#deletionRefusal(operation.slot, operation.key);
+    if (declined !== undefined || operation.kind !== 'write' || operation.mutation.kind === 'delete') return declined;
     const bytes = bytesToAdmit(operation.key, operation.mutation);
     if (bytes === undefined && !this.keyspace.store.memory.hasSpace) return OUT_OF_MEMORY;
-    if (operation.mutation.kind === 'expire')
-      return refusalOfRewrites(this.keyspace, operation.slot, [operation], this.#host.self.name);
     const outOfMemory = bytes === undefined ? undefined : this.#outOfMemoryError(bytes);
     return outOfMemory ?? this.#diskRefusal(bytesToStore(operation.key, operation.mutation));
-  }
-
-  #deletionRefusal(slot: number, key: Uint8Array): Outcome | undefined {
-    if (!this.durability.isOnDisk) return undefined;
-    const fields = this.collections.has(slot, key) ? this.collections.records.fieldsOf(Buffer.from(key)) : [];
-    const deletions = [key, ...fields.map(({ name }) => fieldKeyOf(key, name))].map(each => deletionOf(each));
-    return refusalOfRewrites(this.keyspace, slot, deletions, this.#host.self.name);
   }
 
   /** Only this node's disk counts. A member that is full catches up when it has space. */

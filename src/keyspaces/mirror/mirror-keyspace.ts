@@ -1,7 +1,6 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../cluster/clocks/vector-clock.ts';
-import type { KeyCall } from '../../commands/core/key-operation.ts';
 import { isFieldKey } from '../../lib/field-key.ts';
 import { Histogram } from '../../lib/histogram.ts';
 import type { RewriteBudget } from '../../lib/rewrite.ts';
@@ -10,8 +9,8 @@ import { PER_CLIENT, workMeter } from '../../lib/time-slices.ts';
 import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
 import { MAX_INLINE_VALUE } from '../../storage/hash-table/record-layout.ts';
 import { FIRST_POSITION, type ScanPosition, scanPositionOf, slotAt } from '../../storage/operations/key-page.ts';
-import { asOf, type Mutation, resolveExpiry } from '../../storage/operations/mutation.ts';
-import type { LiveValue, Outcome } from '../../storage/operations/outcome.ts';
+import type { Mutation } from '../../storage/operations/mutation.ts';
+import type { LiveValue } from '../../storage/operations/outcome.ts';
 import { StoredValue } from '../../storage/operations/stored-value.ts';
 import { MAX_EXPECTED, NO_RECORD, RecordStore } from '../../storage/record-store.ts';
 import { ConflictJournal } from '../../storage/records/conflict-journal.ts';
@@ -19,12 +18,11 @@ import { dotsOf, NEVER } from '../../storage/records/record.ts';
 import { includesRecord } from '../../storage/records/record-merger.ts';
 import { beginningOf } from '../../storage/records/recreated-keys.ts';
 import { stampOf } from '../../storage/records/versions.ts';
-import { CrdtCollections, collectionTime, commandTimeOf, type Effect } from '../crdt/crdt-collections.ts';
-import { checkMutation, storeMutation } from '../crdt/mutations.ts';
+import { CrdtCollections, collectionTime } from '../crdt/crdt-collections.ts';
+import { storeMutation } from '../crdt/mutations.ts';
 import type { RecordChange } from '../crdt/record-changes.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost } from '../engine-host.ts';
-import { withDefaultExpiry } from '../eviction/default-ttl.ts';
 import type { RecordEvictor } from '../eviction/record-evictor.ts';
 import { type KeyspacePolicy, mayEvictByAge } from '../policy.ts';
 import { hasTooManyTombstones } from '../tombstone-limit.ts';
@@ -33,7 +31,6 @@ import { deltaBytesOf } from './delta-limits.ts';
 import { FlushRepairs } from './flush-repairs.ts';
 import { type FlushedExpiry, forEachFlushedExpiry } from './flushed-expiries.ts';
 import { type Change, type DeltaStatus, fillsMessage, sendersBaseOf } from './messages.ts';
-import { withNamedDeletions } from './named-deletions.ts';
 import { evictRest, keysPartlyFlushedOnArrival, restOf } from './partly-flushed-keys.ts';
 import { wasCollected } from './recreated-counters.ts';
 import { ReplicaState, type StoredState } from './replica-state.ts';
@@ -89,7 +86,6 @@ export class MirrorKeyspace {
     this.conflicts = new ConflictJournal(conflictJournalBytes);
     this.store = new RecordStore({ actors: host.actors, hashKey: host.hashKey, conflicts: this.conflicts });
     this.collections = new CrdtCollections(this.store, this.conflicts, host);
-    this.collections.defaultTtlMs = policy.ttlMs ?? 0;
   }
 
   /** Which writes this node has. */
@@ -181,39 +177,6 @@ export class MirrorKeyspace {
     return ref !== NO_RECORD && this.store.records.isLive(ref, wallMs ?? this.#host.clock.wallMs())
       ? this.#found.at(this.store, ref)
       : undefined;
-  }
-
-  /** Changes a key if the mutation's condition holds. */
-  change(slot: number, key: Uint8Array, mutation: Mutation): Outcome {
-    // The clock is read once, so that the key cannot expire between the check and the write.
-    const wallMs = this.#host.clock.wallMs();
-    const nowMs = collectionTime(wallMs, this.#host.stamps);
-    const found = this.find(slot, key, false, wallMs);
-    const outcome = checkMutation(this.store, slot, key, mutation, found, this.#self);
-    if (outcome.status === 'refused') return outcome;
-    const resolved = asOf(resolveExpiry(mutation, found), wallMs);
-    // A key that is missing or expired here may be live on another node, so its deletion writes too, memory permitting.
-    if (!outcome.applied && (mutation.kind !== 'delete' || this.hasTooManyTombstones)) return outcome;
-    const changes = this.collections.has(slot, key)
-      ? this.collections.changesFor(key, resolved, found, nowMs)
-      : [{ key, mutation: resolved }];
-    this.#applyWrite(slot, changes, resolved, outcome.before);
-    return outcome;
-  }
-
-  #applyWrite(slot: number, changes: readonly RecordChange[], written: Mutation, before: LiveValue | undefined): void {
-    const { ttlMs } = this.policy;
-    if (!ttlMs) return this.applyAll(slot, changes);
-    this.applyAll(slot, withDefaultExpiry(changes, written, before, Math.floor(this.#host.clock.wallMs()) + ttlMs));
-  }
-
-  /** Runs a command on a hash, set or sorted set, without applying its changes. */
-  call(operation: KeyCall): Effect {
-    const string = this.findString(operation.slot, operation.key);
-    const { hasCommandEvents } = this.#host.keyspaceEvents;
-    const time = commandTimeOf(this.#host.clock, this.#host.stamps);
-    const effect = this.collections.call(operation, string, time, this.#self, hasCommandEvents);
-    return this.hasTooManyTombstones ? effect : withNamedDeletions(operation, effect, this, time.nowMs);
   }
 
   applyAll(slot: number, changes: readonly RecordChange[]): void {

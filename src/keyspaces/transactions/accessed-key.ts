@@ -2,13 +2,15 @@ import type { RecordStore } from '../../storage/record-store.ts';
 import { NO_RECORD } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { CrdtType, ValueType } from '../../storage/records/value-type.ts';
-import { isCached, MAX_BYTES_LOADED_WHOLE } from '../crdt/cache-loader.ts';
 import type { CachedField } from '../crdt/collection-cache.ts';
 import type { CrdtCollections } from '../crdt/crdt-collections.ts';
 import { pendingExpiryOf } from '../crdt/expiry-crdt.ts';
 import { idOfName, NO_VALUE, nameOf } from '../crdt/field-names.ts';
 import type { KeyState } from '../crdt/field-records.ts';
 import { StringHistory } from './string-changes.ts';
+
+/** A command on named fields loads the whole collection only up to this size. */
+const MAX_BYTES_LOADED_WHOLE = 8 << 10;
 
 /** The part of a large collection that is in the cache. */
 interface Part {
@@ -17,12 +19,14 @@ interface Part {
   /** The number of the other fields. */
   unloaded: number;
   /** The name of the field that stands for them, so that the key exists whatever happens to the known ones. */
-  placeholder: number;
+  placeholder: number | undefined;
 }
 
 /** A key that a transaction accesses: what its records hold, and how much of that the cache has been given. */
 export class AccessedKey {
   readonly state: KeyState;
+  /** The time by which a string has expired or not. */
+  readonly wallMs: number;
   /** What the records hold. */
   readonly type: ValueType | undefined;
   readonly expiryAtMs: number;
@@ -31,33 +35,37 @@ export class AccessedKey {
   readonly removedNames: Buffer[] = [];
   /** Whether a command that writes has named the key, so that the cache may no longer match the records. */
   mayHaveChanged = false;
+  /** Whether a command may have overwritten or deleted the key as such. Removing all fields, as `SPOP` may, is neither. */
+  mayBeOverwritten = false;
   readonly #collections: CrdtCollections;
   #part: Part | undefined;
 
   /** Puts a string into the cache. Of a collection that is not cached, `loadFields` must follow. */
-  constructor(store: RecordStore, collections: CrdtCollections, slot: number, state: KeyState, wallMs: number) {
+  constructor(store: RecordStore, collections: CrdtCollections, state: KeyState, wallMs: number) {
     const { cache } = collections;
     const { key, nowMs, stats, visible } = state;
-    const ref = store.find(slot, store.hashOf(key), key);
+    const { ref } = store.seek(key);
     const isString = ref !== NO_RECORD && store.records.isLive(ref, wallMs);
     this.state = state;
+    this.wallMs = wallMs;
     this.#collections = collections;
     this.type = isString ? 'string' : visible.type;
     this.expiryAtMs = isString ? store.records.expiryAtMs(ref) : visible.type ? pendingExpiryOf(stats!, nowMs) : NEVER;
-    if (isString || visible.type === undefined || !isCached(cache, state)) cache.drop(key);
+    const isCollection = !isString && visible.type !== undefined;
+    if (isCollection) collections.records.index!.countHit(key);
+    if (!isCollection || !cache.has(state)) {
+      cache.drop(key);
+      if (isCollection) this.#part = { known: new Set(), unloaded: visible.size, placeholder: undefined };
+    }
     if (isString) {
       store.countHit(ref);
       cache.putString(key, store.records.valueView(ref)!);
-    } else if (visible.type !== undefined) {
-      collections.records.index!.countHit(key);
-      if (cache.cutoffOf(key) === undefined) this.#beginPart(visible.type, visible.size);
     }
-    if (this.expiryAtMs !== NEVER) cache.dataset.expireAt(key, this.expiryAtMs);
+    if (this.#part === undefined) this.#loadExpiry();
   }
 
-  #beginPart(type: CrdtType, size: number): void {
-    this.#part = { known: new Set(), unloaded: size, placeholder: 0 };
-    this.#collections.cache.put(this.state.key, [{ name: placeholderName(type, 0), value: NO_VALUE }]);
+  #loadExpiry(): void {
+    if (this.expiryAtMs !== NEVER) this.#collections.cache.dataset.expireAt(this.state.key, this.expiryAtMs);
   }
 
   /** The number of the collection's elements, with those that are not in the cache. */
@@ -81,7 +89,7 @@ export class AccessedKey {
   }
 
   /**
-   * Adds these fields to the cache, or all; of a small collection always all. Call this only if there is an
+   * Adds these fields to the cache, or all; of a small collection all or none. Call this only if there is an
    * `incompleteType`.
    *
    * @returns how many it has added.
@@ -90,20 +98,26 @@ export class AccessedKey {
     const { cache, records } = this.#collections;
     const { key, stats, visible } = this.state;
     const part = this.#part!;
-    const names = stats!.bytes > MAX_BYTES_LOADED_WHOLE ? wanted : undefined;
-    const fields: CachedField[] = [{ name: placeholderName(visible.type!, part.placeholder), value: undefined }];
-    for (const field of names?.flatMap(name => records.liveField(key, name) ?? []) ?? records.fieldsOf(key)) {
-      const id = idOfName(field.name);
-      if (!part.known.has(id) && records.isVisible(field, visible)) fields.push(field);
-      if (names !== undefined) part.known.add(id);
+    const former = part.placeholder;
+    const names = wanted?.length === 0 || stats!.bytes > MAX_BYTES_LOADED_WHOLE ? wanted : undefined;
+    const stored = names?.flatMap(name => records.liveField(key, name) ?? []) ?? records.fieldsOf(key);
+    const isNew = (name: Buffer): boolean => part.known.size === 0 || !part.known.has(idOfName(name));
+    const fields: CachedField[] = [];
+    for (const field of stored) {
+      if (isNew(field.name) && records.isVisible(field, visible)) fields.push(field);
+      if (names !== undefined) part.known.add(idOfName(field.name));
     }
     for (const name of names ?? []) part.known.add(idOfName(name));
-    const count = fields.length - 1;
+    const count = fields.length;
     part.unloaded -= count;
-    while (part.known.has(idOfName(placeholderName(visible.type!, part.placeholder)))) part.placeholder++;
-    if (part.unloaded > 0) fields.push({ name: placeholderName(visible.type!, part.placeholder), value: NO_VALUE });
-    else this.#part = undefined;
+    if (former !== undefined) fields.unshift({ name: placeholderName(visible.type!, former), value: undefined });
+    if (part.unloaded > 0) {
+      part.placeholder ??= 0;
+      while (!isNew(placeholderName(visible.type!, part.placeholder))) part.placeholder++;
+      fields.push({ name: placeholderName(visible.type!, part.placeholder), value: NO_VALUE });
+    } else this.#part = undefined;
     cache.put(key, fields);
+    if (former === undefined) this.#loadExpiry();
     if (this.#part === undefined) cache.keep(key, visible.cutoffMs);
     return count;
   }
@@ -113,9 +127,11 @@ export class AccessedKey {
     const { cache } = this.#collections;
     const { key } = this.state;
     const found = isCurrent && this.type !== 'string' ? cache.find(key) : undefined;
-    if (found === undefined || found.type !== this.type) return cache.drop(key);
+    if (found === undefined || found.type === 'string' || found.type !== (this.type ?? found.type))
+      return cache.drop(key);
     // Between transactions, the cache has no expiry times.
     if (found.expiryAtMs !== NEVER) cache.dataset.expireAt(key, NEVER);
+    if (this.type === undefined) cache.keep(key, this.state.visible.cutoffMs);
     cache.touch(key);
   }
 }

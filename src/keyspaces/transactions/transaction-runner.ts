@@ -1,12 +1,14 @@
 import { errorInKeys } from '../../commands/core/command-table.ts';
 import type { ReplicaContext } from '../../commands/core/context.ts';
 import { needsStrong } from '../../commands/core/errors.ts';
-import type { KeyCopy, Transaction } from '../../commands/core/key-operation.ts';
+import type { Call, KeyCopy, Transaction } from '../../commands/core/key-operation.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import { SLICE_SIZE } from '../../commands/core/time-slicing.ts';
 import { CommandEvents } from '../../commands/execution/command-events.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import type { Census } from '../../commands/pubsub/census.ts';
 import { LOADED_COPIES, REPLY_COPIES } from '../../lib/copy-factors.ts';
+import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { COST, workMeter } from '../../lib/time-slices.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { NEWEST_VERSION } from '../../protocol/redis/log-version.ts';
@@ -19,9 +21,15 @@ import type { ValueType } from '../../storage/records/value-type.ts';
 import type { ChangeListener } from '../../types/dataset/changes.ts';
 import { CallerPermissions } from '../caller-permissions.ts';
 import { type CollectionCache, MAX_STORED_BYTES } from '../crdt/collection-cache.ts';
-import type { KeyEdits } from '../crdt/edit-recorder.ts';
-import { MAX_KEYS_OF_TRANSACTION, tooLittleMemory } from '../crdt/limits.ts';
-import { namesDeletedBy, namesIn } from '../crdt/named-fields.ts';
+import { type KeyEdits, NO_EDITS } from '../crdt/edit-recorder.ts';
+import { typeOfName } from '../crdt/field-names.ts';
+import {
+  MAX_ELEMENTS_OF_COMMAND,
+  MAX_KEYS_OF_TRANSACTION,
+  TOO_MANY_ELEMENTS,
+  tooLittleMemory,
+} from '../crdt/limits.ts';
+import { changesOnlyFields, isSizeQuery, namesDeletedBy, namesIn } from '../crdt/named-fields.ts';
 import type { TransactionHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import type { AccessedKey } from './accessed-key.ts';
@@ -32,6 +40,9 @@ import type { Publication } from './publisher.ts';
 /** Like `MAX_STEPS`, for the commands of a transaction, in estimated nanoseconds. */
 const MAX_WORK_NS = 400_000_000;
 
+/** A command iterates over its elements up to three times: to read, to store and to reply. */
+const MAX_SLICES = (3 * MAX_ELEMENTS_OF_COMMAND) / SLICE_SIZE;
+
 const OTHER_SLOT = 'ERR Script attempted to access a non local key in a cluster node';
 
 /** What a transaction has done. It has changed only the cache. */
@@ -40,7 +51,7 @@ export interface Run {
   reply: Buffer;
   /** By `keyName`, in the order of their first access. */
   readonly keys: Map<string, AccessedKey>;
-  edits: readonly KeyEdits[];
+  edits: ReadonlyMap<string, KeyEdits>;
   readonly publications: Publication[];
   /** Why it was aborted. */
   error: string | undefined;
@@ -50,12 +61,12 @@ export interface Run {
 interface OpenRun extends Run {
   /** That of the first key. */
   slot: number | undefined;
-  readonly load: (key: Buffer, slot: number) => AccessedKey;
+  readonly load: (key: Buffer) => AccessedKey;
   /** The `keyName` of each copy. */
   readonly copied: ReadonlySet<string> | undefined;
   readonly census: Census | undefined;
-  /** The cache's size and work at the start. */
-  readonly startBytes: number;
+  /** The cache's size and work at the start, without what the run has dropped from it. */
+  startBytes: number;
   readonly startNs: number;
   /** The bytes that it has copied for its messages and for the calls of its scripts. */
   copiedBytes: number;
@@ -78,6 +89,8 @@ export class TransactionRunner implements ChangeListener {
   #run: OpenRun | undefined;
   /** Undefined while keys are loaded. */
   #command: RegisteredCommand | undefined;
+  /** The reply to the next command, if it asks for the size of a collection. The cache may lack its fields. */
+  #size: number | undefined;
 
   constructor(cache: CollectionCache, policy: KeyspacePolicy, host: TransactionHost) {
     const { executor, dataset, reply } = cache;
@@ -134,9 +147,9 @@ export class TransactionRunner implements ChangeListener {
     const { commands, protocol, isMulti, keys, caller, copies, census } = transaction;
     const { executor, dataset, reply } = this.cache;
     const run: OpenRun = {
-      reply: Buffer.alloc(0),
+      reply: NO_BYTES,
       keys: new Map(),
-      edits: [],
+      edits: NO_EDITS,
       publications: [],
       error: undefined,
       slot: keys[0] && slotOf(keys[0]),
@@ -184,8 +197,9 @@ export class TransactionRunner implements ChangeListener {
 
   #restore(copies: readonly KeyCopy[]): void {
     const { dataset, edits } = this.cache;
+    for (const { key } of copies) this.cache.drop(key);
+    this.#run!.startBytes = dataset.bytes;
     for (const { key, payload, expiryAtMs } of copies) {
-      this.cache.drop(key);
       const args = argumentsOf('restore', key, expiryAtMs, payload, 'absttl');
       if (payload.length > 0) dataset.shared.withoutDefaultTtl(() => this.#replyTo(args));
     }
@@ -207,7 +221,7 @@ export class TransactionRunner implements ChangeListener {
   #takeWithFollowUps(): Buffer {
     const { edits } = this.#run!;
     const reply = this.cache.reply.takeCopy();
-    const ofCopies = edits.filter(({ key }) => this.#isCopy(key));
+    const ofCopies = [...edits.values()].filter(({ key }) => this.#isCopy(key));
     const writes = followUpsOf(this.cache, ofCopies, args => this.#replyTo(args));
     return withFollowUps(this.cache.reply, writes, reply);
   }
@@ -226,7 +240,7 @@ export class TransactionRunner implements ChangeListener {
 
   #end(): void {
     const { executor, dataset } = this.cache;
-    this.#run = this.#command = undefined;
+    this.#run = this.#command = this.#size = undefined;
     this.#context.args = [];
     dataset.shared.defaultTtlMs = 0;
     executor.countsReply = true;
@@ -243,6 +257,7 @@ export class TransactionRunner implements ChangeListener {
     if (error !== undefined) return reply.error(error);
     this.#start(command, args);
     while (this.#execution.isPaused || executor.isRunning) {
+      if (command.isOnFields && executor.slices >= MAX_SLICES) this.#abort(TOO_MANY_ELEMENTS);
       if (this.#exceedsLimits()) return this.#abandon();
       dataset.work.renew();
       if (this.#execution.isPaused) this.#execution.resume();
@@ -259,7 +274,9 @@ export class TransactionRunner implements ChangeListener {
     // Scripts limit their own replies.
     executor.countsReply = !command.isOnScripts;
     executor.keys.events?.begin(command.event, []);
-    executor.run(() => command.runOnReplica(this.#context));
+    const size = this.#size;
+    this.#size = undefined;
+    executor.run(() => (size === undefined ? command.runOnReplica(this.#context) : executor.keys.reply.integer(size)));
   }
 
   /**
@@ -294,30 +311,37 @@ export class TransactionRunner implements ChangeListener {
     run.slot ??= keys[0] && slotOf(keys[0]);
     const error = errorInKeys(command, args) ?? (keys.every(key => slotOf(key) === run.slot) ? undefined : OTHER_SLOT);
     if (error !== undefined) return this.#abort(error);
-    this.#command = undefined;
+    this.#command = this.#size = undefined;
     for (const key of keys)
-      if (!this.#exceedsLimits()) dataset.shared.withoutDefaultTtl(() => this.#load(key, command, args));
+      if (!this.#exceedsLimits()) dataset.shared.withoutDefaultTtl(() => this.#load(key, { command, args }));
     return this.#exceedsLimits() ? run.error : undefined;
   }
 
-  #load(key: Buffer, command: RegisteredCommand, args: readonly Buffer[]): void {
+  #load(key: Buffer, call: Call & { readonly command: RegisteredCommand }): void {
     const run = this.#run!;
-    const accessed = run.keys.get(keyName(key)) ?? run.load(Buffer.from(key), run.slot!);
-    run.keys.set(keyName(key), accessed);
-    const call = { command, args, protocol: 2 } as const;
+    const { command } = call;
+    const name = keyName(key);
+    const accessed = run.keys.get(name) ?? run.load(Buffer.from(key));
+    run.keys.set(name, accessed);
     const type = accessed.incompleteType;
-    // Other commands need only the key's type and expiry, except for those that describe its encoding.
-    if (type !== undefined && (command.definition.crdt || command.fullName.includes('|'))) {
-      const names = namesIn(call, type);
-      if (this.#exceedsLimits(accessed.bytesToLoad(names))) return;
+    if (type !== undefined) {
+      // Other commands need only the key's type and expiry, except for those that describe its encoding.
+      const needsFields = !isSizeQuery(call, type) && (command.definition.crdt || command.fullName.includes('|'));
+      const names = needsFields ? namesIn(call, type) : [];
+      const bytes = accessed.bytesToLoad(names);
+      if (this.#exceedsLimits(bytes)) return;
+      if (run.keys.size === 1) this.cache.makeRoom(bytes);
+      run.startBytes = Math.min(run.startBytes, this.cache.dataset.bytes);
       this.cache.dataset.work.add(COST.record * accessed.loadFields(names));
     }
     const found = this.cache.find(key);
+    if (isSizeQuery(call, found?.type)) this.#size = accessed.size;
     if (!command.isWrite) return this.#host.countReads(found ? 1 : 0, found ? 0 : 1);
     accessed.mayHaveChanged = true;
+    accessed.mayBeOverwritten ||= !changesOnlyFields(call);
     accessed.history.willRun(command, found);
-    if (found === undefined || found.type !== 'string')
-      for (const name of namesDeletedBy(call) ?? []) accessed.removedNames.push(name);
+    for (const field of namesDeletedBy(call) ?? [])
+      if (found === undefined || found.type === typeOfName(field)) accessed.removedNames.push(field);
   }
 
   /** The working memory that the run holds: what it has loaded, written and replied. */

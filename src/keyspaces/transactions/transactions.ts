@@ -1,28 +1,29 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import { stampAt, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
-import type { SlotTransaction, Transaction } from '../../commands/core/key-operation.ts';
+import type { Call, SlotTransaction, Transaction, WriteOperation } from '../../commands/core/key-operation.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import type { CensusQuery } from '../../commands/pubsub/census.ts';
 import { LEADERLESS_BYTE_COPIES } from '../../lib/copy-factors.ts';
 import { sha1Hex } from '../../lib/sha.ts';
-import { keyName } from '../../protocol/redis/key-limits.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
-import { slotOf } from '../../protocol/redis/slots.ts';
 import { memoryErrorOf } from '../../protocol/resp/request-cost.ts';
-import { TOO_MANY_COUNTER_ACTORS } from '../../storage/operations/increment.ts';
-import type { Mutation } from '../../storage/operations/mutation.ts';
+import { asOf, resolveExpiry } from '../../storage/operations/mutation.ts';
 import type { Outcome, OutcomeSink } from '../../storage/operations/outcome.ts';
-import type { RecordStore } from '../../storage/record-store.ts';
+import { StoredValue } from '../../storage/operations/stored-value.ts';
+import { NO_RECORD } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { censusQueryOfScripts } from '../census-query.ts';
-import { type CommandTime, type CrdtCollections, commandTimeOf } from '../crdt/crdt-collections.ts';
-import type { KeyEdits } from '../crdt/edit-recorder.ts';
-import { NOTHING_VISIBLE } from '../crdt/field-records.ts';
+import { type CommandTime, collectionTime, commandTimeOf } from '../crdt/crdt-collections.ts';
+import { pendingExpiryOf } from '../crdt/expiry-crdt.ts';
 import { MAX_RECORDS_OF_TRANSACTION } from '../crdt/limits.ts';
-import { bytesAddedBy, type RecordChange } from '../crdt/record-changes.ts';
+import { checkMutation } from '../crdt/mutations.ts';
+import { isPagedDump } from '../crdt/paged-dumps.ts';
+import { bytesAddedBy, deletionOf, type RecordChange } from '../crdt/record-changes.ts';
 import type { TransactionHost } from '../engine-host.ts';
-import type { KeyspacePolicy } from '../policy.ts';
+import { withDefaultExpiry } from '../eviction/default-ttl.ts';
 import { AccessedKey } from './accessed-key.ts';
+import { type Effect, PlainEffect, type Replica, type Rules } from './effect.ts';
+import { KeyChanges } from './key-changes.ts';
 import { TOO_LARGE_TO_BE_ATOMIC, TOO_MANY_RECORDS } from './limit-errors.ts';
 import { Pacer } from './pacer.ts';
 import { Publisher } from './publisher.ts';
@@ -31,37 +32,9 @@ import { type Run, TransactionRunner } from './transaction-runner.ts';
 /** If one of these exceeds a limit, its client's node runs it key by key. */
 const RUN_KEY_BY_KEY: ReadonlySet<string | undefined> = new Set(['mset', 'del', 'unlink']);
 
-/** The part of a keyspace that its transactions use. */
-interface Replica {
-  readonly policy: KeyspacePolicy;
-  readonly store: RecordStore;
-  readonly collections: CrdtCollections;
-}
-
-/** How a keyspace wants the changes of a transaction. */
-export interface Rules {
-  /** Whether the changes travel to other nodes, which limits their size like that of a request. */
-  readonly hasPeers: boolean;
-  /** Whether deleting a key that is missing here writes a tombstone. */
-  readonly deletesMissing: boolean;
-  /** Adds to the changes of one key. */
-  amend(key: AccessedKey, changes: readonly RecordChange[]): readonly RecordChange[];
-}
-
-/** A transaction's effect. The caller applies the changes in order within one event-loop iteration, or calls `discard`. */
-export interface TransactionEffect {
-  readonly outcome: Outcome;
-  readonly changes: readonly RecordChange[];
-  /** Every key that it has accessed, declared or not. */
-  readonly keys: readonly Buffer[];
-  discard(): void;
-  /** Call this as it commits. Wraps the client's sink, so that a success publishes the transaction's keyspace events and messages. */
-  publishingTo(sink: OutcomeSink): OutcomeSink;
-}
-
 /**
- * The transactions of an eventual, quorum or mirror keyspace (decision 0058). A transaction runs on copies of its keys,
- * and the difference becomes ordinary changes of records. They replicate and merge like those of single commands.
+ * Runs the commands of an eventual, quorum or mirror keyspace at a replica (decision 0058). A transaction runs on copies
+ * of its keys, and the difference becomes changes of records, which the engine stores and replicates.
  */
 export class Transactions {
   readonly pacer: Pacer;
@@ -69,6 +42,8 @@ export class Transactions {
   readonly #host: TransactionHost;
   readonly #publisher: Publisher;
   readonly #self: ActorIndex;
+  readonly #keyChanges: KeyChanges;
+  readonly #string = new StoredValue();
   #runner: TransactionRunner | undefined;
 
   constructor(replica: Replica, host: TransactionHost) {
@@ -77,6 +52,7 @@ export class Transactions {
     this.pacer = new Pacer(host);
     this.#publisher = new Publisher(host);
     this.#self = host.actors.intern(host.actor);
+    this.#keyChanges = new KeyChanges(replica, this.#self);
   }
 
   /** False while a member runs 0.8.0, which knows neither copies, nor a census, nor the scripts of other nodes. */
@@ -119,18 +95,65 @@ export class Transactions {
   }
 
   /** Runs a transaction on this replica's records, without changing them. */
-  run(transaction: SlotTransaction, rules: Rules): TransactionEffect {
+  run(operation: WriteOperation | SlotTransaction, rules: Rules): Effect {
+    if (operation.kind === 'write') return this.#mutate(operation, rules);
+    const { call } = operation;
+    if (call !== undefined && isPagedDump(call)) return this.#dumpInPages(operation, call, rules);
+    const error = call && operation.isWrite ? this.#replica.collections.refusalOf(call) : undefined;
+    if (error !== undefined) return new PlainEffect({ status: 'refused', error });
     const { clock, stamps } = this.#host;
     let time = commandTimeOf(clock, stamps);
     for (let wallMs = clock.wallMs(); ; wallMs = time.nowMs) {
-      const run = this.#run(transaction, wallMs, time);
-      const changes = this.#changesOf(run, wallMs, time, rules);
-      const expiryMs = straddledExpiryOf(run, wallMsOf(time.lastStamp + changes.length));
-      const effect = this.#effectOf(transaction, run, changes);
-      if (expiryMs === undefined || bytesAddedBy(changes) === undefined) return effect;
+      const run = this.#run(operation, wallMs, time, call);
+      const changes = this.#changesOf(operation, run, time, rules);
+      const effect = this.#effectOf(operation, run, changes);
+      const isAdding = bytesAddedBy(changes) !== undefined;
+      const expiryMs = isAdding ? straddledExpiryOf(run, wallMsOf(time.lastStamp + changes.length)) : undefined;
+      if (expiryMs === undefined) return effect;
       effect.discard();
       time = { nowMs: expiryMs, lastStamp: stampAt(expiryMs) - 1 };
     }
+  }
+
+  /** A handler on the client's node has reduced the command to a mutation of one key, which needs no copy of it. */
+  #mutate({ slot, key, mutation }: WriteOperation, rules: Rules): Effect {
+    const { store, collections, policy } = this.#replica;
+    // The clock is read once, so that the key cannot expire between the check and the write.
+    const wallMs = this.#host.clock.wallMs();
+    const nowMs = collectionTime(wallMs, this.#host.stamps);
+    const hasFields = collections.has(slot, key);
+    const { ref } = store.seek(key);
+    const isString = ref !== NO_RECORD && store.records.isLive(ref, wallMs);
+    const before = isString ? this.#string.at(store, ref) : hasFields ? collections.find(key, nowMs) : undefined;
+    const outcome = checkMutation(store, slot, key, mutation, before, this.#self);
+    const isDeletion = mutation.kind === 'delete';
+    if (outcome.status === 'refused' || !(outcome.applied || (isDeletion && rules.deletesMissingKeys)))
+      return new PlainEffect(outcome);
+    const repeats = hasFields && isDeletion && rules.repeatsDeletions;
+    const error = repeats
+      ? collections.refusalOfDeletions(collections.records.index!.statsOf(key)!.records)
+      : undefined;
+    if (error !== undefined) return new PlainEffect({ status: 'refused', error });
+    const resolved = asOf(resolveExpiry(mutation, before), wallMs);
+    let changes = hasFields ? collections.changesFor(key, resolved, before, nowMs) : [{ key, mutation: resolved }];
+    if (repeats) changes = [...collections.records.deletedOf(key).map(field => deletionOf(field)), ...changes];
+    if (policy.ttlMs) changes = withDefaultExpiry(changes, resolved, before, Math.floor(wallMs) + policy.ttlMs);
+    return new PlainEffect(outcome, changes);
+  }
+
+  /** A key that is no longer a collection gets the reply of a plain `DUMP`. */
+  #dumpInPages(transaction: SlotTransaction, { command, args }: Call, rules: Rules): Effect {
+    const { store, collections } = this.#replica;
+    const { clock, stamps, actor } = this.#host;
+    const wallMs = clock.wallMs();
+    const state = collections.stateOf(transaction.key, collectionTime(wallMs, stamps));
+    const { ref } = store.seek(state.key);
+    const isCollection = state.visible.type !== undefined && !(ref !== NO_RECORD && store.records.isLive(ref, wallMs));
+    const reply = collections.dumps.replyTo(args, isCollection ? state : undefined, actor);
+    const expiryAtMs = isCollection ? pendingExpiryOf(state.stats!, state.nowMs) : NEVER;
+    if (reply !== undefined) return new PlainEffect({ status: 'replied', reply, expiryAtMs });
+    const plain = args.slice(0, 2);
+    return this.run({ ...transaction, call: { command, args: plain }, commands: [plain] }, rules);
   }
 
   #runnerNow(): TransactionRunner {
@@ -140,98 +163,52 @@ export class Transactions {
     return this.#runner;
   }
 
-  #run(transaction: Transaction, wallMs: number, { nowMs }: CommandTime): Run {
+  #run(transaction: Transaction, wallMs: number, { nowMs }: CommandTime, call?: Call): Run {
     const { store, collections } = this.#replica;
-    const load = (key: Buffer, slot: number): AccessedKey =>
-      new AccessedKey(store, collections, slot, collections.stateOf(key, nowMs), wallMs);
+    const load = (key: Buffer): AccessedKey =>
+      new AccessedKey(store, collections, collections.stateOf(key, nowMs), wallMs);
+    // A command on a collection needs no pacing. The TTLs of its fields begin by the clock that ends them.
+    if (call !== undefined) return this.#runnerNow().run(transaction, nowMs, load);
     return this.pacer.charging(() => this.#runnerNow().run(transaction, wallMs, load));
   }
 
   /** Releases the run's keys. If the changes exceed a limit, it sets the run's error and returns none. */
-  #changesOf(run: Run, wallMs: number, { nowMs, lastStamp }: CommandTime, rules: Rules): readonly RecordChange[] {
-    const edits = new Map(run.edits.map(each => [keyName(each.key), each]));
+  #changesOf({ call }: SlotTransaction, run: Run, time: CommandTime, rules: Rules): readonly RecordChange[] {
     const changes: RecordChange[] = [];
+    let bytes = 0;
     for (const [name, key] of run.keys) {
       if (!key.mayHaveChanged || run.error !== undefined) continue;
-      const ofKey = this.#changesOfKey(key, edits.get(name), wallMs, lastStamp + changes.length, rules);
+      const ofKey = this.#keyChanges.of(key, run.edits.get(name), time.lastStamp + changes.length, rules);
       if (typeof ofKey === 'string') run.error = ofKey;
       else
-        for (const { key: record, mutation } of rules.amend(key, ofKey))
-          changes.push({ key: record, mutation: { ...mutation, madeAtMs: nowMs, isFinal: true } });
-      if (changes.length > MAX_RECORDS_OF_TRANSACTION) run.error = TOO_MANY_RECORDS;
+        for (const { key: record, mutation } of ofKey) {
+          // Like a `SET`, a single command may be timestamped again to supersede what it has not read.
+          changes.push({ key: record, mutation: { ...mutation, madeAtMs: time.nowMs, isFinal: call === undefined } });
+          bytes += record.length + ('value' in mutation ? mutation.value.length : 0);
+        }
+      if (changes.length > MAX_RECORDS_OF_TRANSACTION)
+        run.error ??= call ? this.#replica.collections.refusalOfDeletions(changes.length) : TOO_MANY_RECORDS;
     }
-    const { limits } = this.#host.workingMemory;
-    const bytes = changes.reduce(
-      (sum, { key, mutation }) => sum + key.length + ('value' in mutation ? mutation.value.length : 0),
-      0,
-    );
-    if (rules.hasPeers) run.error ??= memoryErrorOf(bytes, 0, limits, LEADERLESS_BYTE_COPIES);
+    if (rules.hasPeers && bytes > 0)
+      run.error ??= memoryErrorOf(bytes, 0, this.#host.workingMemory.limits, LEADERLESS_BYTE_COPIES);
     for (const [name, key] of run.keys)
-      key.release(!key.mayHaveChanged || (run.error === undefined && !edits.get(name)?.isReplaced));
+      key.release(!key.mayHaveChanged || (run.error === undefined && !run.edits.get(name)?.isReplaced));
     return run.error === undefined ? changes : [];
   }
 
-  /** Compares what the transaction has left of a key with what its records hold. */
-  #changesOfKey(
-    accessed: AccessedKey,
-    edits: KeyEdits | undefined,
-    wallMs: number,
-    lastStamp: number,
-    { deletesMissing }: Rules,
-  ): readonly RecordChange[] | string {
-    const { store, collections } = this.#replica;
-    const { state, type: before, history } = accessed;
-    const { key, nowMs, visible } = state;
-    const found = collections.cache.find(key);
-    /** The first of the mutations also deletes the key's fields. */
-    const ofKey = (mutations: readonly Mutation[]): readonly RecordChange[] =>
-      mutations.flatMap((mutation, i) =>
-        i === 0 && state.stats ? collections.changesFor(key, mutation, undefined, nowMs) : { key, mutation },
-      );
-    if (found?.type === 'string') {
-      const needsTotal = history.isIncremented || history.isRaised;
-      if (needsTotal && !store.canIncrement(slotOf(key), store.hashOf(key), key, this.#self))
-        return TOO_MANY_COUNTER_ACTORS.error;
-      return ofKey(history.mutationsTo(found, state, before === 'string' ? accessed.expiryAtMs : NEVER, wallMs));
-    }
-    const isDeleted = before === undefined ? history.isDeleted && deletesMissing : edits?.isReplaced === true;
-    if (found === undefined && isDeleted) return ofKey([{ kind: 'delete' }]);
-    const isReplaced = edits?.isReplaced === true;
-    const isNew = isReplaced || before === undefined;
-    const edited = {
-      isReplaced,
-      edits: edits === undefined ? [] : collections.cache.editsOf(edits),
-      size: accessed.size,
-      isOverwrite: isReplaced,
-      expiryAtMs: isNew || found?.expiryAtMs !== accessed.expiryAtMs ? found?.expiryAtMs : undefined,
-    };
-    const base =
-      before === 'string' ? { ...state, visible: { ...NOTHING_VISIBLE, cutoffMs: visible.cutoffMs } } : state;
-    const changes = collections.changes.of(base, edited, lastStamp, this.#self);
-    const deletesString = before === 'string' || (history.isDeleted && deletesMissing);
-    if (deletesString && typeof changes !== 'string') changes.push({ key, mutation: { kind: 'delete' } });
-    return changes;
-  }
-
   #effectOf(
-    { key: first, slot, commands, isMulti, census }: SlotTransaction,
+    { key, slot, commands, isMulti, census }: SlotTransaction,
     run: Run,
     changes: readonly RecordChange[],
-  ): TransactionEffect {
-    const accessed = [...run.keys.values()];
-    const keys = accessed.map(({ state }) => state.key);
+  ): Effect {
     if (run.error !== undefined && !isMulti && RUN_KEY_BY_KEY.has(knownCommand(commands[0]!)?.name))
       run.error = TOO_LARGE_TO_BE_ATOMIC;
     let cancel: (() => void) | undefined;
     return {
-      outcome: outcomeOf(
-        run,
-        keys.filter(key => !key.equals(first)),
-      ),
+      outcome: outcomeOf(run, key),
       changes,
-      keys,
       discard: () => {
-        for (const { mayHaveChanged, state } of accessed)
+        for (const { mayHaveChanged, state } of run.keys.values())
           if (mayHaveChanged) this.#replica.collections.uncache(state.key);
         cancel?.();
       },
@@ -244,9 +221,17 @@ export class Transactions {
   }
 }
 
-function outcomeOf({ reply, error }: Run, otherKeys: readonly Buffer[] = []): Outcome {
+/** @param first the key that the transaction's session is about. */
+function outcomeOf({ reply, error, keys }: Run, first?: Uint8Array): Outcome {
   if (error !== undefined) return { status: 'refused', error };
-  return { status: 'replied', reply, expiryAtMs: NEVER, otherKeys: otherKeys.map(key => ({ key })) };
+  const otherKeys = [];
+  let expiryAtMs = NEVER;
+  for (const accessed of keys.values())
+    if (first !== undefined && accessed.state.key.equals(first)) expiryAtMs = accessed.expiryAtMs;
+    else otherKeys.push({ key: accessed.state.key });
+  return otherKeys.length === 0
+    ? { status: 'replied', reply, expiryAtMs }
+    : { status: 'replied', reply, expiryAtMs, otherKeys };
 }
 
 /**

@@ -1,14 +1,13 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import type {
   Call,
-  KeyCall,
   KeyCopy,
   KeyOperation,
   SessionRequirement,
   SlotTransaction,
   Transaction,
 } from '../../commands/core/key-operation.ts';
-import { ANY_LENGTH } from '../../commands/core/key-operation.ts';
+import { ANY_LENGTH, transactionOf } from '../../commands/core/key-operation.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import { Census } from '../../commands/pubsub/census.ts';
 import { assert } from '../../lib/assert.ts';
@@ -105,6 +104,7 @@ const SET = 1;
 const DELETE = 2;
 const EXPIRE = 3;
 const ADD = 4;
+/** The short form of a transaction that has a `call`. */
 const CALL = 5;
 const TRANSACTION = 6;
 /** Precedes a write's deadline (f64) and its own code. */
@@ -197,12 +197,10 @@ export class ForwardMessages {
       out.u8(DEADLINE);
       out.f64(operation.deadlineMs);
     }
-    out.u8(
-      operation.kind === 'write' ? mutationCode(operation.mutation) : operation.kind === 'call' ? CALL : TRANSACTION,
-    );
+    out.u8(operation.kind === 'write' ? mutationCode(operation.mutation) : operation.call ? CALL : TRANSACTION);
     out.u8(countCode(operation.readNeed));
     if (operation.kind === 'write') return writeMutation(out, operation.mutation, isInRun);
-    return void (operation.kind === 'call' ? writeCall(out, operation) : this.#writeTransaction(operation));
+    return void (operation.call ? writeCall(out, operation, operation.call) : this.#writeTransaction(operation));
   }
 
   /** Decodes a message that begins with what the client's session has seen. */
@@ -256,7 +254,7 @@ export class ForwardMessages {
     const slot = slotOf(key);
     if (code === READ) return { kind: 'read', db, slot, key, need, maxValueBytes: input.u32(), session };
     const readNeed = countOf(input.u8());
-    if (code === CALL) return { kind: 'call', db, slot, key, ...readCall(input), need, readNeed, session };
+    if (code === CALL) return transactionOf(...readCall(input), { db, slot, key, need, readNeed, session });
     if (code !== TRANSACTION)
       return { kind: 'write', db, slot, key, mutation: readMutation(code, input, isLast), need, readNeed, session };
     const transaction = this.#readTransaction(input, db);
@@ -521,17 +519,18 @@ function readNumber(input: ByteReader): string {
   return text;
 }
 
-function writeCall(out: ByteWriter, { isWrite, protocol, args }: KeyCall): void {
+function writeCall(out: ByteWriter, { isWrite, protocol }: SlotTransaction, { args }: Call): void {
   out.u8(isWrite ? 1 : 0);
   out.u8(protocol);
   writeArguments(out, args);
 }
 
-function readCall(input: ByteReader): Call & Pick<KeyCall, 'isWrite'> {
-  const isWrite = input.u8() === 1;
+function readCall(input: ByteReader): [Call, protocol: 2 | 3] {
+  // Whether it writes follows from the command.
+  input.u8();
   const protocol = input.u8() === 3 ? 3 : 2;
   const args = readArguments(input);
-  return { isWrite, protocol, command: knownCommand(args), args };
+  return [{ command: knownCommand(args), args }, protocol];
 }
 
 function writeArguments(out: ByteWriter, args: readonly Buffer[]): void {

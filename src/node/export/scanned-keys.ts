@@ -1,6 +1,6 @@
-import { ANY_LENGTH } from '../../commands/core/key-operation.ts';
+import { ANY_LENGTH, transactionOf } from '../../commands/core/key-operation.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
-import { PAGE_MARK, PAGED, PLAIN } from '../../keyspaces/crdt/paged-dumps.ts';
+import { PAGED, PLAIN } from '../../keyspaces/crdt/paged-dumps.ts';
 import type { KeyedDatabase } from '../../keyspaces/database.ts';
 import { CopyError, WAITING } from '../../keyspaces/keyspace-copy.ts';
 import { EXPIRING_HASH } from '../../protocol/rdb/expiring-hashes.ts';
@@ -169,12 +169,11 @@ export class ScannedKeys {
       if (outcome.status !== 'replied') return done(this.#failure(errorOf(outcome)));
       const { reply } = outcome;
       if (isErrorReply(reply)) return done(this.#failure(errorIn(reply, 'utf8')!));
-      if (paging.length > 1 && reply[0] !== PAGE_MARK[0]) return done(this.#failure('an older replica has responded'));
       done({ ...outcome, reply: Buffer.from(reply) });
     };
     const args = [DUMP, key, ...paging];
-    const call = { kind: 'call', command: knownCommand(args), args, protocol: 2, isWrite: false } as const;
-    this.#database.run({ ...call, db, slot: slotOf(key), key, need, readNeed: need }, { complete });
+    const target = { db, slot: slotOf(key), key, need, readNeed: need };
+    this.#database.run(transactionOf({ command: knownCommand(args), args }, 2, target), { complete });
   }
 
   #failure(error: string): CopyError {

@@ -186,9 +186,9 @@ class WindowedOperation implements OutcomeSink {
 function costOf({ collections }: KeyedDatabase, operation: KeyOperation, replyBytes: number): number {
   if (operation.kind === 'read') return Math.max(OPERATION_COST, Math.min(operation.maxValueBytes, replyBytes));
   if (operation.kind === 'write') return operation.mutation.returnBefore ? replyBytes : OPERATION_COST;
-  if (operation.kind === 'transaction') return replyBytes + ARGUMENT_COST * argumentCountOf(operation);
-  const scanned = namesFields(operation) ? 0 : collections.fieldCount(operation.slot, operation.key);
-  return replyBytes + ARGUMENT_COST * operation.args.length + SCANNED_FIELD_COST * scanned;
+  const { call, slot, key } = operation;
+  const scanned = call === undefined || namesFields(call) ? 0 : collections.fieldCount(slot, key);
+  return replyBytes + ARGUMENT_COST * argumentCountOf(operation) + SCANNED_FIELD_COST * scanned;
 }
 
 /** The length of the value or reply that the operation has asked for. */

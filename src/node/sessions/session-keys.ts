@@ -1,5 +1,5 @@
 import type { CrdtKeys } from '../../commands/core/context.ts';
-import { ANY_LENGTH, type Call, type KeyOperation } from '../../commands/core/key-operation.ts';
+import { ANY_LENGTH, type KeyOperation, transactionOf } from '../../commands/core/key-operation.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { replyValue } from '../../commands/core/replies.ts';
 import { SLICE_SIZE } from '../../commands/core/time-slicing.ts';
@@ -284,9 +284,10 @@ export class SessionKeys implements CrdtKeys {
 
   /** Returns a function that runs the command with the connection's current settings, even if called later. */
   #callOf(command: RegisteredCommand, args: readonly Buffer[], pending: PendingReply): () => void {
-    const { keyed, sessionState } = this.#selected;
+    const { db, keyed, readLevel: readNeed, writeLevel: need, sessionState } = this.#selected;
     const key = args[command.keyIndexes(args)[0]!]!;
-    const operation = callOf(this.#selected, key, { command, args, protocol: this.#replies.protocol }, command.isWrite);
+    const target = { db, slot: this.#slotOf(key), key, need, readNeed };
+    const operation = transactionOf({ command, args }, this.#replies.protocol, target);
     return () => this.#runIn(keyed!, sessionState, operation, outcome => this.#replies.fill(pending, replyOf, outcome));
   }
 
@@ -388,27 +389,6 @@ function writeOf(
   slot = slotOf(key),
 ): KeyOperation {
   return { kind: 'write', db, slot, key, mutation, need: writeLevel, readNeed: readLevel, session: undefined };
-}
-
-function callOf(
-  { db, readLevel, writeLevel }: OperationSettings,
-  key: Buffer,
-  call: Call,
-  isWrite: boolean,
-): KeyOperation {
-  const { command, args, protocol } = call;
-  return {
-    kind: 'call',
-    db,
-    slot: slotOf(key),
-    key,
-    command,
-    args,
-    protocol,
-    isWrite,
-    need: writeLevel,
-    readNeed: readLevel,
-  };
 }
 
 /** A loop, because `Uint16Array.from` takes ten times as long. */

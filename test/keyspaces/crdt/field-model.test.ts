@@ -1,11 +1,20 @@
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
+import { HybridClock } from '../../../src/cluster/clocks/hybrid-clock.ts';
+import { RETHROW } from '../../../src/commands/core/command-failures.ts';
+import { transactionOf } from '../../../src/commands/core/key-operation.ts';
 import { knownCommand } from '../../../src/commands/execution/command-lookup.ts';
 import { CrdtCollections } from '../../../src/keyspaces/crdt/crdt-collections.ts';
 import { nameOf } from '../../../src/keyspaces/crdt/field-names.ts';
+import type { TransactionHost } from '../../../src/keyspaces/engine-host.ts';
+import { KeyspaceEvents } from '../../../src/keyspaces/keyspace-events.ts';
+import type { Effect, Rules } from '../../../src/keyspaces/transactions/effect.ts';
+import { Transactions } from '../../../src/keyspaces/transactions/transactions.ts';
 import { fieldKeyOf } from '../../../src/lib/field-key.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
+import { WorkingMemory } from '../../../src/lib/working-memory.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
+import { ScriptCache } from '../../../src/scripting/scripts/script-cache.ts';
 import { unitsOf } from '../../../src/storage/operations/increment.ts';
 import { NO_RECORD, RecordStore } from '../../../src/storage/record-store.ts';
 import { ConflictJournal } from '../../../src/storage/records/conflict-journal.ts';
@@ -14,6 +23,7 @@ import { DELETED, mergeRecords, NEVER, type StoredRecord } from '../../../src/st
 import { isSameVersion, stampOf, versionOf } from '../../../src/storage/records/versions.ts';
 import { SLOW, seedCount } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
+import { EVENTUAL } from '../leaderless/test-network.ts';
 import { type FieldCommand, valueByDefinition } from './field-model.ts';
 
 const SEEDS = seedCount(5_000, 300);
@@ -23,6 +33,12 @@ const KEY = Buffer.from('h');
 const SLOT = slotOf(KEY);
 const FIELD_KEY = fieldKeyOf(KEY, nameOf('hash', Buffer.from('f')));
 const actors = new Actors();
+const RULES: Rules = {
+  hasPeers: false,
+  deletesMissingKeys: false,
+  deletesMissingFields: false,
+  repeatsDeletions: false,
+};
 
 /** A version of the field, and the commands that it consists of. */
 interface Version {
@@ -33,13 +49,15 @@ interface Version {
 /** The product's store and commands, beside the commands that the definition needs. */
 class Replica {
   readonly #store = new RecordStore({ actors, hashKey: [1, 2] });
-  readonly #collections = new CrdtCollections(this.#store, new ConflictJournal(0));
+  readonly #transactions: Transactions;
   readonly #place = [SLOT, this.#store.hashOf(FIELD_KEY), FIELD_KEY] as const;
   readonly #name: string;
   #commands: ReadonlySet<FieldCommand> = new Set();
   #stamp = 0;
 
   constructor(name: string) {
+    const collections = new CrdtCollections(this.#store, new ConflictJournal(0));
+    this.#transactions = new Transactions({ policy: EVENTUAL, store: this.#store, collections }, hostOf(name));
     this.#name = name;
   }
 
@@ -86,17 +104,28 @@ class Replica {
     if (shown !== expected) throw new Error(`${this.#name} shows ${shown}, but it is ${expected}`);
   }
 
-  #call(line: string): ReturnType<CrdtCollections['call']> {
+  #call(line: string): Effect {
     const args = line.split(' ').map(word => Buffer.from(word));
-    const call = { kind: 'call', db: 0, slot: SLOT, key: KEY, args, protocol: 2, isWrite: true } as const;
-    return this.#collections.call(
-      { ...call, command: knownCommand(args), need: 1, readNeed: 1 },
-      undefined,
-      { nowMs: 1, lastStamp: 0 },
-      actors.intern(this.#name),
-      false,
-    );
+    const target = { db: 0, slot: SLOT, key: KEY, need: 1, readNeed: 1 };
+    return this.#transactions.run(transactionOf({ command: knownCommand(args), args }, 2, target), RULES);
   }
+}
+
+/** What commands on a hash need of a node. Its time stands still. */
+function hostOf(actor: string): TransactionHost {
+  const host: Partial<Record<keyof TransactionHost, unknown>> = {
+    actors,
+    actor,
+    clock: { wallMs: () => 1 },
+    stamps: new HybridClock(),
+    scripts: new ScriptCache(),
+    workingMemory: new WorkingMemory(),
+    keyspaceEvents: new KeyspaceEvents(() => {}),
+    commandFailed: RETHROW,
+    countReads: () => {},
+    later: () => {},
+  };
+  return host as TransactionHost;
 }
 
 function isSame(a: StoredRecord, b: StoredRecord): boolean {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CacheLoader } from '../../../src/keyspaces/crdt/cache-loader.ts';
+import { AccessedKey } from '../../../src/keyspaces/transactions/accessed-key.ts';
 import { executeAlone } from '../../node/execute-alone.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
@@ -21,12 +21,12 @@ describe('a keyspace with CRDT collections', () => {
   });
 
   it('accepts one more with a planted bug that counts one field too few', SLOW, () => {
-    const { load } = CacheLoader.prototype;
-    const short: typeof load = function (this: CacheLoader, ...args) {
-      const unloaded = load.apply(this, args);
-      return typeof unloaded === 'number' ? unloaded - 1 : unloaded;
-    };
-    plant(CacheLoader.prototype, 'load', { value: short });
+    const size = Object.getOwnPropertyDescriptor(AccessedKey.prototype, 'size')!.get!;
+    plant(AccessedKey.prototype, 'size', {
+      get(this: AccessedKey) {
+        return size.call(this) - (this.mayHaveChanged ? 1 : 0);
+      },
+    });
     expect(repliesAtLimit()).toEqual([':2', ':10001', ':0', ':0', ':10001']);
   });
 

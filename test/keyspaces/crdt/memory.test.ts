@@ -45,7 +45,7 @@ describe.for([EVENTUAL, MIRROR])('With little working memory, the keyspace $name
   it('loads a large collection once for a whole scan', () => {
     const { nodes, client, fill } = start(db);
     fill('s', 100);
-    const load = vi.spyOn(CollectionCache.prototype, 'load');
+    const load = vi.spyOn(CollectionCache.prototype, 'keep');
     for (let i = 0; i < 10; i++) {
       client.call('SSCAN s 0 COUNT 1');
       nodes.advance(200);

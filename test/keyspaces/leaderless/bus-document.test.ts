@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
+import { transactionOf } from '../../../src/commands/core/key-operation.ts';
 import { Census } from '../../../src/commands/pubsub/census.ts';
 import { nameOf } from '../../../src/keyspaces/crdt/field-names.ts';
 import { BatchedReadWriter, BatchedWritesWriter, BatchMessages } from '../../../src/keyspaces/wire/batch-messages.ts';
@@ -73,7 +74,7 @@ const dot = { actor: n1, stamp: 4096 };
 const record = { dot, value, vector: new Map(), expiry: undefined };
 const entry = { slot: 12_706, hash: 9, dot, expiryDot: undefined };
 const seen = { actor: n1, stamp: 4096, expiryStamp: 4096, absentAtMs: Number.POSITIVE_INFINITY };
-const call = { isWrite: false, protocol: 2, args: [Buffer.from('HLEN'), key] } as const;
+const call = { command: undefined, args: [Buffer.from('HLEN'), key] };
 const set = { kind: 'set', value, expiry: 0, condition: 'always', returnBefore: false } as const;
 
 /** The example of each message. An encoder reuses its buffer, so each message is encoded on demand. */
@@ -166,18 +167,7 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
       id: 7,
       actor: n1,
       epoch: 1,
-      operations: [
-        {
-          kind: 'call',
-          db: 0,
-          slot,
-          key,
-          need: 1,
-          readNeed: 1,
-          command: undefined,
-          ...call,
-        },
-      ],
+      operations: [transactionOf(call, 2, { db: 0, slot, key, need: 1, readNeed: 1 })],
     }),
   'reply to a call': () =>
     forward.encodeReply({ id: 7, outcomes: [{ status: 'replied', reply: Buffer.from(':1\r\n'), expiryAtMs: 0 }] }, 0),

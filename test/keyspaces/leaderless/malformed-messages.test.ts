@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { MAX_STAMP } from '../../../src/cluster/clocks/hybrid-clock.ts';
-import { ANY_LENGTH, type KeyOperation } from '../../../src/commands/core/key-operation.ts';
+import { ANY_LENGTH, type KeyOperation, transactionOf } from '../../../src/commands/core/key-operation.ts';
 import {
   BatchedReadWriter,
   BatchedWritesWriter,
@@ -216,16 +216,7 @@ const samples = (): readonly Buffer[] => {
         id: 1,
         actor: 0,
         epoch: 1,
-        operations: [
-          {
-            ...set,
-            kind: 'call',
-            command: undefined,
-            isWrite: true,
-            protocol: 3,
-            args: [KEY, KEY],
-          },
-        ],
+        operations: [transactionOf({ command: undefined, args: [KEY, KEY] }, 3, { ...set, key: KEY })],
       }),
     () => layouts.out.encode(CompareFields, { id: 1, epoch: 1, db: 1, key: KEY, digests: [[1, 2]] }),
     () => layouts.out.encode(DifferingFields, { id: 1, buckets: [3], fields: [{ name: KEY, digest: [1, 2] }] }),

@@ -9,11 +9,8 @@ const NAMES = ['n1', 'n2', 'n3'];
 const INTERNAL_ERROR = '-ERR internal error: the command has failed, and the log of the node has the details';
 
 /** Every command on the key `bad` throws when it has done its work, as often as `mayThrow` says. */
-function nodesWithBug(
-  mayThrow = () => true,
-  methods: readonly ('run' | 'runOnReplica' | 'runOnFields')[] = ['run', 'runOnReplica'],
-): WatchedNodes {
-  for (const name of methods) {
+function nodesWithBug(mayThrow = () => true): WatchedNodes {
+  for (const name of ['run', 'runOnReplica'] as const) {
     const run = RegisteredCommand.prototype[name] as (context: unknown) => void;
     plant(RegisteredCommand.prototype, name, {
       value(this: RegisteredCommand, context: { readonly args: readonly Buffer[] }) {
@@ -58,7 +55,7 @@ it.each([0, 1, 2])(
   'A write to a collection of database %d that throws has an error as its reply, and no effect',
   db => {
     let throws = 1;
-    const nodes = nodesWithBug(() => throws-- > 0, ['runOnFields']);
+    const nodes = nodesWithBug(() => throws-- > 0);
     expect(nodes.reply('n1', db, 'HSET bad field value')).toBe(INTERNAL_ERROR);
     expect(nodes.reply('n1', db, 'HSET bad field value')).toBe(':1');
   },

@@ -1,7 +1,6 @@
 import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import {
   isWrite,
-  type KeyCall,
   type KeyOperation,
   needsNoReplica,
   valueBytesOf,
@@ -9,36 +8,28 @@ import {
 } from '../../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../../lib/field-key.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
-import { asOf, type Mutation, needsRead, resolveExpiry } from '../../../storage/operations/mutation.ts';
+import { needsRead } from '../../../storage/operations/mutation.ts';
 import {
   inFrontOf,
-  type LiveValue,
   type Outcome,
   type OutcomeSink,
   PAST_DEADLINE,
   WRITTEN,
 } from '../../../storage/operations/outcome.ts';
-import { NO_RECORD } from '../../../storage/record-store.ts';
 import { NEVER } from '../../../storage/records/record.ts';
-import { collectionTime, commandTimeOf } from '../../crdt/crdt-collections.ts';
-import { forwardedFieldsMs } from '../../crdt/limits.ts';
-import { checkMutation } from '../../crdt/mutations.ts';
 import { NO_SUCH_DUMP } from '../../crdt/paged-dumps.ts';
-import { deletionOf, type RecordChange } from '../../crdt/record-changes.ts';
-import { withDefaultExpiry } from '../../eviction/default-ttl.ts';
+import { deletionOf } from '../../crdt/record-changes.ts';
+import { withExpiryUnlessSet } from '../../eviction/default-ttl.ts';
 import { refusalBySpace, SpaceWaits } from '../../space-waits.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
-import { BulkWrites, LARGE_WRITE_RECORDS, UNKNOWN_RECORDS } from './bulk-writes.ts';
-import { type DecisionParts, Decisions } from './decisions.ts';
-import { heldTotals } from './overwrites.ts';
-import type { ReadContinuation } from './pending-read.ts';
-import { MOVED, type ReadResult } from './pending-read.ts';
+import { BulkWrites } from './bulk-writes.ts';
+import { MOVED } from './pending-read.ts';
 import { failureOf, ReadCoordinator } from './read-coordinator.ts';
 import { Replicator } from './replicator.ts';
 import { LARGE_BYTES, SendWindow } from './send-window.ts';
-import { TransactionCoordinator } from './transaction-coordinator.ts';
+import { type Routing, TransactionCoordinator } from './transaction-coordinator.ts';
 import { type DeleteHiddenFields, WriteCoordinator } from './write-coordinator.ts';
 
 /**
@@ -52,14 +43,13 @@ export class Coordinator {
 
   readonly #context: ReplicationContext;
   readonly #hints: Hints;
-  readonly #parts: DecisionParts;
+  readonly #parts: Routing;
   readonly #bulk: BulkWrites;
   readonly #window: SendWindow;
   readonly #spaceWaits = new SpaceWaits();
-  readonly #decisions: Decisions;
   readonly #transactions: TransactionCoordinator;
 
-  constructor(context: ReplicationContext, hints: Hints, parts: DecisionParts) {
+  constructor(context: ReplicationContext, hints: Hints, parts: Routing) {
     this.#context = context;
     this.#hints = hints;
     this.#parts = parts;
@@ -68,8 +58,9 @@ export class Coordinator {
     this.writes = new WriteCoordinator(context, this.replicator, hints, this.#deleteHiddenFields);
     this.reads = new ReadCoordinator(context, this.writes, parts.firstOwners, parts.forward);
     this.#bulk = new BulkWrites(context, this.writes);
-    this.#decisions = new Decisions(parts, this.reads, this.#bulk, context.clock);
-    this.#transactions = new TransactionCoordinator(context, this.#decisions, this.writes, this.#bulk, this.#window);
+    const { reads, writes } = this;
+    const stages = { reads, writes, bulk: this.#bulk, window: this.#window };
+    this.#transactions = new TransactionCoordinator(context, { ...parts, ...stages });
   }
 
   run(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {
@@ -80,7 +71,7 @@ export class Coordinator {
       return this.run(keyspace, operation, { ...inFrontOf(sink, outcome => sink.complete(outcome)), deadlineMs });
     if (!durability.isOnDisk || !isWrite(operation)) return this.#run(keyspace, operation, sink);
     const runAgain = (): void => {
-      if (!this.#decisions.hasMoved(keyspace, operation, sink)) this.run(keyspace, operation, sink);
+      if (!this.#transactions.hasMoved(keyspace, operation, sink)) this.run(keyspace, operation, sink);
     };
     this.#run(keyspace, operation, this.#spaceWaits.retrying(durability, sink, runAgain));
   }
@@ -121,122 +112,27 @@ export class Coordinator {
       this.#coordinateAsFallback(keyspace, operation, sink);
     } else if (operation.kind === 'read') {
       this.reads.readFor(keyspace, operation, sink);
-    } else if (this.#window.isFull(keyspace, operation.slot) && this.#sendsLargeValue(keyspace, operation)) {
+    } else if (this.#window.isFull(keyspace, operation.slot) && sendsLargeValue(operation)) {
       this.#window.wait(keyspace, operation.slot, sink, () => {
-        if (!this.#decisions.hasMoved(keyspace, operation, sink)) this.#run(keyspace, operation, sink);
+        if (!this.#transactions.hasMoved(keyspace, operation, sink)) this.#run(keyspace, operation, sink);
       });
-    } else if (operation.kind === 'call') {
-      this.#call(keyspace, operation, sink);
-    } else if (operation.kind === 'transaction') {
-      this.#transactions.run(keyspace, operation, sink);
     } else if (
-      needsRead(operation.mutation) ||
-      overwritesCounter(keyspace, operation) ||
-      this.#decisions.delaysBlindWrite(keyspace, operation)
+      operation.kind === 'write' &&
+      this.#transactions.isBlind(keyspace, operation) &&
+      !keyspace.collections.has(operation.slot, operation.key)
     ) {
-      this.#readThenWrite(keyspace, operation, sink);
-    } else if (!keyspace.collections.has(operation.slot, operation.key)) {
-      this.#writeString(keyspace, operation, operation.mutation, undefined, WRITTEN, sink);
+      this.#overwrite(keyspace, operation, WRITTEN, sink);
     } else {
-      this.#decisions.throttle(
-        keyspace,
-        operation,
-        keyspace.collections.fieldCount(operation.slot, operation.key),
-        sink,
-        () => this.#write(keyspace, operation, operation.mutation, undefined, WRITTEN, sink),
-      );
+      this.#transactions.run(keyspace, operation, sink);
     }
   }
 
-  /** As far as that is known before it runs. A new expiry is sent with its value. */
-  #sendsLargeValue(keyspace: Keyspace, operation: KeyOperation): boolean {
-    const isExpiry = operation.kind === 'write' && operation.mutation.kind === 'expire';
-    const bytes = isExpiry
-      ? this.reads.liveHere(keyspace, operation.slot, operation.key)?.length
-      : valueBytesOf(operation);
-    return isWrite(operation) && (bytes ?? 0) >= LARGE_BYTES;
-  }
-
-  /** Reads the key with the connection's R, and then runs the command atomically on the local fields. */
-  #call(keyspace: Keyspace, operation: KeyCall, sink: OutcomeSink): void {
-    const { slot, key, readNeed, session } = operation;
-    const request = { slot, key, need: readNeed, session, fields: operation };
-    const done: ReadContinuation = result => {
-      if (this.#decisions.hasMoved(keyspace, operation, sink)) return;
-      if (result.status !== 'found') return sink.complete(failureOf(result));
-      const isForwarded = sink.extendDeadline !== undefined;
-      const call = (): void => this.#callLocally(keyspace, operation, sink, isForwarded);
-      // The reads of a whole pipeline may complete at once, and only running a command shows how much it writes.
-      const mayBeLarge =
-        operation.isWrite &&
-        this.#bulk.isBusy &&
-        Math.max(operation.args.length, keyspace.collections.fieldCount(slot, key)) >= LARGE_WRITE_RECORDS;
-      if (mayBeLarge && !isForwarded) this.#decisions.throttle(keyspace, operation, UNKNOWN_RECORDS, sink, call);
-      else call();
-    };
-    if (operation.isWrite) this.#decisions.read(keyspace, request, 'value', done);
-    else this.reads.read(keyspace, request, 'value', done);
-  }
-
-  /**
-   * @param mayExtend whether a forwarding node waits for the outcome. Its timeout scales with the arguments, but
-   * `SPOP` or `RESTORE` write more fields than they name. Such a command extends the timeout, and is then run again.
-   */
-  #callLocally(keyspace: Keyspace, operation: KeyCall, sink: OutcomeSink, mayExtend: boolean): void {
-    const { slot, key, need, args } = operation;
-    const { clock, stamps, self, keyspaceEvents } = this.#context;
-    const { collections } = keyspace;
-    const string = this.reads.liveHere(keyspace, slot, key);
-    const time = commandTimeOf(clock, stamps);
-    const { outcome, changes, events } = collections.call(
-      operation,
-      string,
-      time,
-      self,
-      keyspaceEvents.hasCommandEvents,
-    );
-    if (mayExtend && changes.length >= args.length + LARGE_WRITE_RECORDS) {
-      collections.uncache(key);
-      return this.#decisions.throttle(keyspace, operation, changes.length, sink, () =>
-        this.#callLocally(keyspace, operation, sink, false),
-      );
-    }
-    const discard = (): void => collections.uncache(key);
-    if (this.#decisions.isTooLate(keyspace, operation, changes, sink, discard)) return;
-    if (sink.extendDeadline === undefined) this.#bulk.charge(changes.length);
-    const publishing = keyspaceEvents.publishingAfterCall(operation, events, sink);
-    this.writes.writeAll(keyspace, slot, changes, need, outcome, publishing, discard);
-  }
-
-  /**
-   * Writes a mutation whose condition has been checked.
-   *
-   * @param before the key's visible value, if it was read.
-   * @param readAtMs the `collectionTime` of that read.
-   */
-  #write(
-    keyspace: Keyspace,
-    operation: WriteOperation,
-    mutation: Mutation,
-    before: LiveValue | undefined,
-    outcome: Outcome,
-    sink: OutcomeSink,
-    readAtMs?: number,
-  ): void {
-    const { slot, key, need } = operation;
-    const { collections } = keyspace;
-    if (!collections.has(slot, key)) return this.#writeString(keyspace, operation, mutation, before, outcome, sink);
-    const { clock, stamps } = this.#context;
-    const repeats = mutation.kind === 'delete' && this.#decisions.mustRepeatDeletions(keyspace, operation);
-    const error = repeats
-      ? collections.refusalOfDeletions(collections.records.index!.statsOf(key)!.records)
-      : undefined;
-    if (error !== undefined) return sink.complete({ status: 'refused', error });
-    const changes = collections.changesFor(key, mutation, before, readAtMs ?? collectionTime(clock.wallMs(), stamps));
-    const repeated = repeats ? collections.records.deletedOf(key).map(fieldKey => deletionOf(fieldKey)) : [];
-    const all = this.#withDefaultExpiry(keyspace, [...repeated, ...changes], mutation, before);
-    if (!this.#decisions.isTooLate(keyspace, operation, all, sink))
-      this.writes.writeAll(keyspace, slot, all, need, outcome, sink);
+  /** Sets or deletes a string, whatever the key holds. */
+  #overwrite(keyspace: Keyspace, operation: WriteOperation, outcome: Outcome, sink: OutcomeSink): void {
+    const { slot, key, mutation, need } = operation;
+    const { ttlMs } = keyspace.policy;
+    const written = ttlMs ? withExpiryUnlessSet(mutation, Math.floor(this.#context.clock.wallMs()) + ttlMs) : mutation;
+    this.writes.write(keyspace, slot, key, written, need, outcome, sink);
   }
 
   /**
@@ -266,32 +162,6 @@ export class Coordinator {
     });
   };
 
-  /** Like `#write`, for a key without fields. */
-  #writeString(
-    keyspace: Keyspace,
-    { slot, key, need }: WriteOperation,
-    mutation: Mutation,
-    before: LiveValue | undefined,
-    outcome: Outcome,
-    sink: OutcomeSink,
-  ): void {
-    if (!keyspace.policy.ttlMs) return this.writes.write(keyspace, slot, key, mutation, need, outcome, sink);
-    const changes = this.#withDefaultExpiry(keyspace, [{ key, mutation }], mutation, before);
-    if (changes.length === 1) this.writes.write(keyspace, slot, key, changes[0]!.mutation, need, outcome, sink);
-    else this.writes.writeAll(keyspace, slot, changes, need, outcome, sink);
-  }
-
-  #withDefaultExpiry(
-    { policy: { ttlMs } }: Keyspace,
-    changes: readonly RecordChange[],
-    written: Mutation,
-    before: LiveValue | undefined,
-  ): readonly RecordChange[] {
-    return ttlMs
-      ? withDefaultExpiry(changes, written, before, Math.floor(this.#context.clock.wallMs()) + ttlMs)
-      : changes;
-  }
-
   /** Advances the HLC, so that a write supersedes everything that its client has seen (invariant 2). */
   #advanceClock({ session }: KeyOperation): void {
     const { clock, stamps } = this.#context;
@@ -301,7 +171,8 @@ export class Coordinator {
   /** Why this node must decline to coordinate the operation; undefined if it can coordinate. */
   declineReason({ durability, collections }: Keyspace, operation: KeyOperation): string | undefined {
     const { clock, actors, self } = this.#context;
-    if (operation.kind === 'call' && collections.dumps.lacks(operation)) return NO_SUCH_DUMP;
+    if (operation.kind === 'transaction' && operation.call && collections.dumps.lacks(operation.call))
+      return NO_SUCH_DUMP;
     if (!isWrite(operation)) return undefined;
     if (durability.refusal !== undefined) return `the disk of ${nodeOfActor(actors.nameOf(self))} refuses writes`;
     if (clock.cannotTimestampReason === undefined) return undefined;
@@ -323,14 +194,7 @@ export class Coordinator {
     }
     const { slot, key, mutation } = operation;
     const applied = mutation.kind !== 'delete' || this.reads.liveHere(keyspace, slot, key) !== undefined;
-    this.#writeString(
-      keyspace,
-      operation,
-      mutation,
-      undefined,
-      { status: 'written', applied, before: undefined },
-      sink,
-    );
+    this.#overwrite(keyspace, operation, { status: 'written', applied, before: undefined }, sink);
   }
 
   ringChanged(): void {
@@ -345,63 +209,9 @@ export class Coordinator {
     this.#window.tick();
     this.#spaceWaits.tick();
   }
-
-  /**
-   * A conditional write reads with the connection's R, then checks the condition and writes in one step. So it is
-   * atomic on this coordinator, but not across coordinators (`first-owners.ts`). In a sloppy keyspace a DEL
-   * proceeds without a read quorum, and its reply reflects the local state.
-   */
-  #readThenWrite(keyspace: Keyspace, operation: WriteOperation, sink: OutcomeSink): void {
-    const { slot, key, mutation } = operation;
-    // A plain `SET` of a counter must observe what W replicas have, and returns nothing that its session depends on.
-    const [readNeed, session] = needsRead(mutation) ? [operation.readNeed, operation.session] : [operation.need];
-    const purpose = mutation.kind === 'delete' ? 'removal' : 'value';
-    // EXPIRE also deletes if its time has passed when the read completes.
-    const { clock, stamps, limits } = this.#context;
-    const readByMs = collectionTime(clock.wallMs(), stamps) + limits.requestTimeoutMs;
-    const keepsFields = mutation.kind === 'expire' && (mutation.atMs === NEVER || mutation.atMs > readByMs);
-    const fields = keepsFields ? undefined : 'all';
-    // The read is slow too if a replica lacks many of the fields.
-    if (!keepsFields) sink.extendDeadline?.(forwardedFieldsMs(keyspace.collections.fieldCount(slot, key)));
-    this.#decisions.read(keyspace, { slot, key, need: readNeed, session, fields }, purpose, result => {
-      // If the slot moved away during the read or its blocking repair, the local record may be stale.
-      if (this.#decisions.hasMoved(keyspace, operation, sink)) return;
-      const mayProceed = result.status === 'found' || (keyspace.policy.sloppy && needsNoReplica(operation));
-      if (!mayProceed) return sink.complete(failureOf(result));
-      const records = keepsFields ? 0 : keyspace.collections.fieldCount(slot, key);
-      this.#decisions.throttle(keyspace, operation, records, sink, () =>
-        this.#checkThenWrite(keyspace, operation, result, sink),
-      );
-    });
-  }
-
-  #checkThenWrite(keyspace: Keyspace, operation: WriteOperation, result: ReadResult, sink: OutcomeSink): void {
-    const { slot, key, mutation } = operation;
-    // The clock is read once, so that the key cannot expire between the check and the write.
-    const wallMs = this.#context.clock.wallMs();
-    const nowMs = collectionTime(wallMs, this.#context.stamps);
-    const before = this.reads.liveHere(keyspace, slot, key, wallMs) ?? keyspace.collections.find(key, nowMs);
-    const outcome = checkMutation(keyspace.store, slot, key, mutation, before, this.#context.self);
-    if (outcome.status === 'refused') return sink.complete(outcome);
-    if (!outcome.applied && !this.#mustLeaveTombstone(keyspace, operation, result)) return sink.complete(outcome);
-    this.#write(keyspace, operation, asOf(resolveExpiry(mutation, before), wallMs), before, outcome, sink, nowMs);
-  }
-
-  /**
-   * A DEL that finds nothing may skip the tombstone only if no member can have the key. A replica that did not respond
-   * may have it, and so may a fallback replica, which is not queried, or a former owner. An existing tombstone must be
-   * rewritten too: it may be under-replicated, and losing its replicas would resurrect the value.
-   */
-  #mustLeaveTombstone(keyspace: Keyspace, { slot, key, mutation }: WriteOperation, result: ReadResult): boolean {
-    if (mutation.kind !== 'delete') return false;
-    const { policy, store, placement, mayHaveUnownedRecords } = keyspace;
-    if (policy.sloppy || !result.everyReplicaResponded || keyspace.collections.has(slot, key)) return true;
-    const isOwnedByAll = this.#context.peers.length === placement.replicaCount;
-    return (mayHaveUnownedRecords.has(slot) && !isOwnedByAll) || store.find(slot, store.hashOf(key), key) !== NO_RECORD;
-  }
 }
 
-/** Whether a plain `SET` must read first, to observe the increments that this node has missed (`overwrites.ts`). */
-function overwritesCounter(keyspace: Keyspace, { slot, key, need }: WriteOperation): boolean {
-  return heldTotals(keyspace, slot, key) !== undefined && keyspace.placement.needOf(need) > 1;
+/** As far as that is known before it runs. */
+function sendsLargeValue(operation: KeyOperation): boolean {
+  return isWrite(operation) && valueBytesOf(operation) >= LARGE_BYTES;
 }

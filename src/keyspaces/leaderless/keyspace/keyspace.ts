@@ -123,7 +123,6 @@ export class Keyspace {
     this.db = policy.db;
     this.store = store;
     this.collections = new CrdtCollections(store, conflicts, host);
-    this.collections.defaultTtlMs = policy.ttlMs ?? 0;
     this.#placement = placement;
     this.#beginPendingSlots();
     if (placement.epoch > BOOTSTRAP_EPOCH)

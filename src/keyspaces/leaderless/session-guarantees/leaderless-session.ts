@@ -1,6 +1,6 @@
 import type { ActorIndex } from '../../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
-import type { KeyOperation, SessionRequirement } from '../../../commands/core/key-operation.ts';
+import { hasOneKey, type KeyOperation, type SessionRequirement } from '../../../commands/core/key-operation.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { forEachLimit } from '../../../lib/for-each-limit.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
@@ -87,7 +87,7 @@ export class LeaderlessSession implements SessionState {
     if (operation.kind === 'write' && !needsRead(operation.mutation))
       return { ...operation, session: this.#ofOverwrite() };
     const session = this.#requirementOf(operation, operation.key, isForwarded);
-    if (operation.kind !== 'transaction') return { ...operation, session };
+    if (operation.kind !== 'transaction' || hasOneKey(operation)) return { ...operation, session };
     const minimums = operation.keys.map(key => this.#requirementOf(operation, key, isForwarded).minimum);
     return { ...operation, session, minimums };
   }
@@ -104,10 +104,11 @@ export class LeaderlessSession implements SessionState {
    * What an operation must not miss of this key. If it is forwarded, as to the slot's first owner, that includes the
    * untracked versions of this process: the operation may overtake their replication.
    */
-  #requirementOf({ kind, slot }: KeyOperation, key: Uint8Array, isForwarded: boolean): SessionRequirement {
+  #requirementOf(operation: KeyOperation, key: Uint8Array, isForwarded: boolean): SessionRequirement {
+    const { slot } = operation;
     const minimum = this.#versionOf(slot, key, isForwarded);
     // A transaction has one list of holders for all its keys.
-    const holders = this.#holdersBeyond(kind === 'transaction' ? undefined : minimum);
+    const holders = this.#holdersBeyond(hasOneKey(operation) ? minimum : undefined);
     const afterStamp = this.#context.stamps.last;
     if (!isForwarded || !this.#reliesOnLocalStore()) return { minimum, holders, afterStamp };
     return { minimum: minimum ?? this.#untrackedVersionOf(slot, key), holders, afterStamp };

@@ -19,7 +19,7 @@ describe.each([0, 1])('a script that keeps its owner silent in database %i', db 
     const { run } = Transactions.prototype;
     vi.spyOn(Transactions.prototype, 'run').mockImplementation(function (this: Transactions, transaction, rules) {
       const effect = run.call(this, transaction, rules);
-      if (transaction.commands[0]!.length === 4) return effect;
+      if (transaction.kind === 'write' || transaction.call || transaction.commands[0]!.length === 4) return effect;
       const [node, lost, held] = [nodes.node(first), nodes.lost, [] as Envelope[]];
       nodes.nodes.delete(first);
       nodes.lost = envelope => envelope.to === first && held.push(envelope) > 0;

@@ -1,0 +1,50 @@
+import type { Outcome, OutcomeSink } from '../../storage/operations/outcome.ts';
+import type { RecordStore } from '../../storage/record-store.ts';
+import type { CrdtCollections } from '../crdt/crdt-collections.ts';
+import type { RecordChange } from '../crdt/record-changes.ts';
+import type { KeyspacePolicy } from '../policy.ts';
+
+/** The part of a keyspace that its transactions use. */
+export interface Replica {
+  readonly policy: KeyspacePolicy;
+  readonly store: RecordStore;
+  readonly collections: CrdtCollections;
+}
+
+/** How a keyspace wants the changes of a transaction. */
+export interface Rules {
+  /** Whether the changes travel to other nodes, which limits their size like that of a request. */
+  readonly hasPeers: boolean;
+  /** Whether deleting a key that is missing here writes a tombstone. */
+  readonly deletesMissingKeys: boolean;
+  /** The same for the fields that `HDEL`, `SREM` and `ZREM` name. */
+  readonly deletesMissingFields: boolean;
+  /** Whether deleting a key rewrites the tombstones of its fields, which too few replicas may have. */
+  readonly repeatsDeletions: boolean;
+}
+
+/** A transaction's effect. The caller applies the changes in order within one event-loop iteration, or calls `discard`. */
+export interface Effect {
+  readonly outcome: Outcome;
+  readonly changes: readonly RecordChange[];
+  discard(): void;
+  /** Call this as it commits. Wraps the client's sink, so that a success publishes the keyspace events and messages. */
+  publishingTo(sink: OutcomeSink): OutcomeSink;
+}
+
+/** An effect that has left the cache as the records are, and publishes nothing. */
+export class PlainEffect implements Effect {
+  readonly outcome: Outcome;
+  readonly changes: readonly RecordChange[];
+
+  constructor(outcome: Outcome, changes: readonly RecordChange[] = []) {
+    this.outcome = outcome;
+    this.changes = changes;
+  }
+
+  discard(): void {}
+
+  publishingTo(sink: OutcomeSink): OutcomeSink {
+    return sink;
+  }
+}
