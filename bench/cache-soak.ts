@@ -86,7 +86,7 @@ async function writeAll(servers: readonly ServerProcess[], db: number, midway: (
   for (let first = 0; first < writes; first += PIPELINE) {
     if (first >= writes / 2 && first - PIPELINE < writes / 2) await midway();
     let left = Array.from({ length: PIPELINE }, (_, i) => first + i);
-    for (const deadlineMs = performance.now() + TIMEOUT_MS; left.length > 0; ) {
+    for (const deadlineMs = performance.now() + TIMEOUT_MS; left.length > 0;) {
       const requests = left.map(write => ['SET', keyOf(write), valueAt(write)]);
       const replies = await connections[(first / PIPELINE) % 2]!.send(requests, TIMEOUT_MS);
       const failed = replies.filter(reply => reply instanceof Error);

@@ -93,7 +93,7 @@ const server = createServer({ noDelay: true }, socket => {
     socket.write(out.length === 1 ? out[0]! : Buffer.concat(out));
     out = [];
   };
-  socket.on('data', chunk => {
+  socket.on('data', (chunk: Buffer) => {
     requestNextRead(socket);
     const writesBefore = writes;
     parser.execute(chunk);

@@ -12,7 +12,7 @@ const WIDTH = 1_200;
 const LOAD_MS = 15_000;
 
 async function increment(client: Redis, durationMs: number): Promise<void> {
-  for (const endMs = performance.now() + durationMs; performance.now() < endMs; ) await client.incr('visits');
+  for (const endMs = performance.now() + durationMs; performance.now() < endMs;) await client.incr('visits');
 }
 
 if (CHROMIUM === undefined) throw new Error('Cannot take the screenshot: chromium is not on the PATH');

@@ -42,7 +42,7 @@ async function runClient({ port, password, db, operation, pace }: ClosedLoop, en
   const fail = (error: Error): void => replied.reject(error);
   const returnReply = (): void => void (--awaited === 0 && replied.resolve());
   const parser = new RedisParser({ returnReply, returnError: fail, returnFatalError: fail });
-  socket.on('data', chunk => parser.execute(chunk)).on('error', fail);
+  socket.on('data', (chunk: Buffer) => parser.execute(chunk)).on('error', fail);
   const call = (commands: readonly (readonly string[])[]): Promise<void> => {
     awaited = commands.length;
     replied = Promise.withResolvers();

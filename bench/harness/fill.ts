@@ -61,7 +61,7 @@ export async function fill(filling: Filling): Promise<void> {
     wake();
   };
   const parser = new RedisParser({ returnReply: receive, returnError: fail, returnFatalError: fail });
-  socket.on('data', chunk => parser.execute(chunk));
+  socket.on('data', (chunk: Buffer) => parser.execute(chunk));
   socket.on('error', fail);
   socket.on('close', () => fail(new Error('The connection was closed while keys were filled in')));
   const send = async (requests: Buffer[]) => {

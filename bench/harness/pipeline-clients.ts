@@ -28,7 +28,7 @@ class Client {
     const returnReply = (): void => void (--this.#awaited === 0 && this.#replied.resolve());
     const parser = new RedisParser({ returnReply, returnError: fail, returnFatalError: fail, returnBuffers: true });
     this.#socket = connect({ host: '127.0.0.1', port, noDelay: true });
-    this.#socket.on('data', chunk => parser.execute(chunk)).on('error', fail);
+    this.#socket.on('data', (chunk: Buffer) => parser.execute(chunk)).on('error', fail);
     this.#socket.on('end', () => fail(new Error(`The server at port ${port} has closed a connection`)));
   }
 

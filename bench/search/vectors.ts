@@ -21,7 +21,7 @@ function recallOf({ ids }: Answers, exact: Answers): number {
 /** Bisects for the least `ef` that reaches `MIN_RECALL`. */
 async function tune(search: (ef: number) => Promise<Answers>, exact: Answers): Promise<{ ef: number; label: string }> {
   let ef = MAX_EF;
-  for (let low = K; low < ef; ) {
+  for (let low = K; low < ef;) {
     const middle = (low + ef) >> 1;
     if (recallOf(await search(middle), exact) >= MIN_RECALL) ef = middle;
     else low = middle + 1;

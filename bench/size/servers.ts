@@ -30,7 +30,7 @@ export async function untilLoaded(server: ServerProcess, keys: unknown = 0): Pro
 }
 
 export async function untilDiskRests({ pid }: ServerProcess): Promise<void> {
-  for (let before = Number.NEGATIVE_INFINITY; writtenBytes(pid) - before > MAX_BYTES_AT_REST; ) {
+  for (let before = Number.NEGATIVE_INFINITY; writtenBytes(pid) - before > MAX_BYTES_AT_REST;) {
     before = writtenBytes(pid);
     await sleep(REST_INTERVAL_MS);
   }

@@ -9,8 +9,7 @@ export const COUNT_READY = 'count-ready';
 
 /** `listening` is sent once, with the address of the console if the node has one. */
 export type ChildMessage =
-  | { readonly listening: true; readonly http: BusAddress | undefined }
-  | { readonly readyNodes: number };
+  { readonly listening: true; readonly http: BusAddress | undefined } | { readonly readyNodes: number };
 
 /** Counts the serving nodes, including suspect ones: on a busy machine some are always suspected, and refute it. */
 export function countReady(nodes: readonly Pick<ServerNode, 'status' | 'ring' | 'clockOff'>[]): number {

@@ -6,7 +6,7 @@ export function* concatInSlices(parts: Iterable<Uint8Array>, length: number): St
   const all = Buffer.allocUnsafeSlow(length);
   let [at, sliceEnd] = [0, 0];
   for (const part of parts) {
-    for (let from = 0; from < part.length; ) {
+    for (let from = 0; from < part.length;) {
       if (at === sliceEnd) {
         sliceEnd += COPIED_PER_SLICE;
         yield;

@@ -32,7 +32,7 @@ export function splitSettings(command: readonly string[]): readonly [readonly st
   const last = command.at(-1)!;
   if (!last.startsWith(MARK)) return [command, DEFAULT_SEARCH_SETTINGS];
   const settings = { ...DEFAULT_SEARCH_SETTINGS };
-  for (const args = new Arguments(last.slice(MARK.length).split(' ', 2 * DEFAULTS.length)); args.hasMore; ) {
+  for (const args = new Arguments(last.slice(MARK.length).split(' ', 2 * DEFAULTS.length)); args.hasMore;) {
     const name = args.text();
     if (isSearchNumber(name)) settings[name] = args.count(SEARCH_NUMBERS[name].min, SEARCH_NUMBERS[name].max);
     else if (name === 'search-on-oom') settings[name] = parsePolicy(args);

@@ -116,7 +116,7 @@ async function readKeys(
   if (odd !== undefined)
     throw new Finding(`KEYS and SCAN of ${connection.peer} disagree on ${shown(odd)}${historyOf(stage, [odd])}`);
   const contents = new Map<string, Content>();
-  for (const wanted = listed.filter(isWanted); wanted.length > 0; ) {
+  for (const wanted = listed.filter(isWanted); wanted.length > 0;) {
     const keys = wanted.splice(0, KEYS_PER_READ);
     const read = await persist(stage, connection, () => contentsOf(connection, keys));
     for (const [i, key] of keys.entries()) contents.set(key, read[i]!);

@@ -71,7 +71,7 @@ export class FakeCluster {
       },
       returnError: () => {},
     });
-    socket.on('data', chunk => parser.execute(chunk));
+    socket.on('data', (chunk: Buffer) => parser.execute(chunk));
   }
 
   #answerTo([command, ...rest]: readonly string[], db: string): string {

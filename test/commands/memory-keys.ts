@@ -56,7 +56,7 @@ export class MemoryKeys implements CrdtKeys {
   readInSlices(key: Buffer, begin: (value: Uint8Array | undefined) => LongRead): void {
     this.calls.push('readInSlices');
     const read = begin(this.#find(key, true)?.valueInPlace());
-    for (let step = 0; step < read.steps && !read.run(step, step + 1); ) step++;
+    for (let step = 0; step < read.steps && !read.run(step, step + 1);) step++;
     this.#schedule(reply => read.reply(reply));
   }
 

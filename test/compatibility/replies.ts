@@ -3,7 +3,7 @@ import { endOfReply } from '../commands/redis-process.ts';
 /** The consecutive replies in `text`, starting at an offset. */
 export function split(text: string, from = 0): string[] {
   const replies: string[] = [];
-  for (let at = from; at < text.length; ) {
+  for (let at = from; at < text.length;) {
     const found = endOfReply(text, at);
     // An array lacks its end if the servers have sent different numbers of replies.
     const end = found < 0 ? text.length : found;

@@ -68,7 +68,7 @@ export async function runScenario(
 async function writeData(port: number, { data, isCache }: Scenario): Promise<void> {
   await must(port, [['FLUSHALL'], ['CONFIG', 'SET', 'maxmemory-policy', isCache ? 'volatile-lru' : 'noeviction']]);
   const commands = Iterator.from(data());
-  for (let some: Args[] = [], words = 0, next = commands.next(); !next.done; ) {
+  for (let some: Args[] = [], words = 0, next = commands.next(); !next.done;) {
     some.push(next.value);
     words += next.value.length;
     next = commands.next();

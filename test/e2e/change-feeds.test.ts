@@ -80,7 +80,7 @@ it.each(isLong ? [1, 3] : [3])(
     };
     const loops = [write, write, (client: Redis) => mirror.readSome(client)].map(async (step, index) => {
       const own = [0, 1, 2].map(node => cluster.client(node));
-      for (let turn = index; isRunning; ) await step(own[turn % 3]!).catch(() => turn++);
+      for (let turn = index; isRunning;) await step(own[turn % 3]!).catch(() => turn++);
     });
     await succeed(`COTERIE RESHARD 0 ${shards}`);
     for (const node of cluster.nodes) {

@@ -91,7 +91,7 @@ class Keys {
 /** Appends to a file until its volume is full. */
 function fillUp(path: string): void {
   try {
-    for (const chunk = Buffer.alloc(64 << 10); ; ) appendFileSync(path, chunk);
+    for (const chunk = Buffer.alloc(64 << 10); ;) appendFileSync(path, chunk);
   } catch (error) {
     expect(error).toMatchObject({ code: 'ENOSPC' });
   }

@@ -51,7 +51,7 @@ class Writer {
   async run(port: number, onWrite: () => void): Promise<void> {
     const client = clientOf(port, this.db);
     const keys = [...this.writes.keys()];
-    for (let isUp = true; isUp; ) {
+    for (let isUp = true; isUp;) {
       const n = this.#count++;
       const key = keys[n % keys.length]!;
       const write: Write = { value: n % 7 === 3 ? null : `${this.#id} ${n}`, ackedMs: undefined };

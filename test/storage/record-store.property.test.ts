@@ -172,7 +172,7 @@ class Pair {
         keys.filter(key => reference.records.get(key)!.value !== undefined).length,
       );
       const scanned: [number, string][] = [];
-      for (let from = 0; from >= 0; ) {
+      for (let from = 0; from >= 0;) {
         from = store.scan(slot, from, 3, (ref, hash) =>
           scanned.push([hash, store.records.keyOf(ref).toString('latin1')]),
         );

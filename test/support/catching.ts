@@ -10,13 +10,13 @@ const seedsUpTo = (last: number): number[] => Array.from({ length: last }, (_, i
 /** Expects that one of 50 seeds catches a planted bug. @param known the seed that caught it last time: it is tried first. */
 export function expectSomeSeed(known: number, catches: (seed: number) => boolean): void {
   const seeds = search(known);
-  for (let next = seeds.next(); !next.done; ) next = seeds.next(catches(next.value));
+  for (let next = seeds.next(); !next.done;) next = seeds.next(catches(next.value));
 }
 
 /** Like `expectSomeSeed`, for runs that are asynchronous. */
 export async function expectSomeAsyncSeed(known: number, catches: (seed: number) => Promise<boolean>): Promise<void> {
   const seeds = search(known);
-  for (let next = seeds.next(); !next.done; ) next = seeds.next(await catches(next.value));
+  for (let next = seeds.next(); !next.done;) next = seeds.next(await catches(next.value));
 }
 
 /** Yields seeds, and is told whether each has caught the bug. */

@@ -110,7 +110,7 @@ export class Subprocess {
     isReady: () => Promise<boolean>,
     { deadlineMs = DEADLINE_MS, intervalMs = 100 } = {},
   ): Promise<void> {
-    for (const lastMs = performance.now() + deadlineMs; this.isRunning && performance.now() < lastMs; ) {
+    for (const lastMs = performance.now() + deadlineMs; this.isRunning && performance.now() < lastMs;) {
       if (await isReady().catch(() => false)) return;
       await sleep(intervalMs);
     }

@@ -62,7 +62,7 @@ async function reshard(options: Options, { env, out, err }: Shell): Promise<void
   let list = await ask(node => listShards(node, db));
   if (list.shards.length === 1 && shards > 1 && !force) await checkCommands(members, db, err);
   await ask(node => callNode(node, ['COTERIE', 'RESHARD', String(db), String(shards)]));
-  for (let reportedMs = 0; list.wanted !== shards || progressOf(list) !== undefined; ) {
+  for (let reportedMs = 0; list.wanted !== shards || progressOf(list) !== undefined;) {
     await sleep(POLL_MS);
     const next = await ask(node => listShards(node, db));
     if (next.version < list.version) continue;

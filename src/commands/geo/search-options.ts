@@ -64,7 +64,7 @@ export function parseSearch(
   };
   const given: Given = {};
   if (area === 'options' && mayStore) options.destination = args[1]!;
-  for (let at = parseArea(args, kind, members, options); at < args.length; ) {
+  for (let at = parseArea(args, kind, members, options); at < args.length;) {
     const taken =
       parseCommonOption(args, at, options) ||
       (area === 'options'

@@ -79,7 +79,7 @@ export function* prettyPrint(
     out.raw(newline);
     if (indent.length > 0) for (let i = 0; i < depth; i++) out.raw(indent);
   };
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const byte = text[at]!;
     const before = out.length;
     const isEmpty = isOpening(byte) && isClosing(text[at + 1]!);

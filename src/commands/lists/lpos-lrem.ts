@@ -179,7 +179,7 @@ function searchList(
   };
   const searchSlice = (from: number, to: number): boolean => {
     const firstEnd = keys.logVersion >= SINCE.earlyListExit ? FIRST_RANGE : to;
-    for (let start = from; start < to; ) {
+    for (let start = from; start < to;) {
       const rangeEnd = Math.min(to, Math.max(firstEnd, 2 * start));
       if (searchRange(start, rangeEnd)) return true;
       start = rangeEnd;

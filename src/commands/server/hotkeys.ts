@@ -62,7 +62,7 @@ function parseOptions(args: readonly Buffer[]): HotKeyOptions {
   };
   let [count, seconds, sampleRatio] = [10, Number.POSITIVE_INFINITY, 1];
   let slots: ReadonlySet<number> | undefined;
-  for (at += metricCount; at < args.length; ) {
+  for (at += metricCount; at < args.length;) {
     const option = args[at++]!;
     const is = (name: string): boolean => at < args.length && isKeyword(option, name);
     if (is('count')) count = integer(1, 64, 'ERR COUNT must be between 1 and 64');

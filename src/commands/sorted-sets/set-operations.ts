@@ -168,7 +168,7 @@ function visitAll(
   /** The position in the current set. */
   let at = 0;
   const slice = (from: number, to: number): void => {
-    for (let left = to - from; left > 0; ) {
+    for (let left = to - from; left > 0;) {
       const set = sets[current]!;
       const count = Math.min(left, set.members.size - at);
       set.members.visit(at, count, (member, score) => each(member, score, set));

@@ -160,7 +160,7 @@ function readParts(context: DatasetContext, options: ReadOptions, parts: readonl
   let current = 0;
   let reader: PartReader | undefined;
   const slice = (from: number, to: number): void => {
-    for (let left = to - from; left > 0; ) {
+    for (let left = to - from; left > 0;) {
       reader ??= new PartReader(context, options, parts[current]!);
       left -= reader.read(left);
       if (!reader.hasEnded) continue;

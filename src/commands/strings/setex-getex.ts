@@ -78,7 +78,7 @@ const GETEX: KeyCommand = {
 
 function getAndExpire({ args, keys, reply, server }: KeyCommandContext): void {
   const time = new ExpiryOption('persist');
-  for (let i = 2; i < args.length; ) {
+  for (let i = 2; i < args.length;) {
     const taken = time.parse(args, i);
     if (taken === 0) return reply.error(SYNTAX_ERROR);
     i += taken;

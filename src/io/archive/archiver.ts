@@ -112,7 +112,7 @@ export class Archiver {
   async #run(intervalMs: number): Promise<void> {
     const { signal } = this.#finishing;
     let needs: StepReport['needs'] = 'nothing';
-    for (let failures = 0; !this.#stopped.signal.aborted; ) {
+    for (let failures = 0; !this.#stopped.signal.aborted;) {
       const isLast = signal.aborted;
       try {
         needs = await this.#step(needs === 'snapshot', isLast);

@@ -58,7 +58,7 @@ export class Replay {
   /** The offset of the file's last timestamp that is not after the moment. */
   #cutIn(file: FileName): number | undefined {
     let cut: number | undefined;
-    for (const entry = this.#chain.read(file)?.entries(); entry?.next(); )
+    for (const entry = this.#chain.read(file)?.entries(); entry?.next();)
       if ((timestampOf(entry) ?? Number.POSITIVE_INFINITY) <= this.#untilMs) cut = entry.at;
     return cut;
   }
@@ -89,7 +89,7 @@ export class Replay {
 
 /** A merge may fill the next tier. */
 async function compactFully(tree: LsmTree): Promise<void> {
-  for (let runs = Number.POSITIVE_INFINITY; tree.version.runs.length < runs; ) {
+  for (let runs = Number.POSITIVE_INFINITY; tree.version.runs.length < runs;) {
     runs = tree.version.runs.length;
     for (const _ of compact(tree, DEFAULT_POLICY)) await setImmediate();
   }

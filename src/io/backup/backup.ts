@@ -143,7 +143,7 @@ export class Backup {
   /** Finds the shards by their entries, because the node's map may be damaged. */
   async #otherShards(): Promise<readonly ShardName[]> {
     const names: ShardName[] = [];
-    for (let from = shardMapKey(0); ; ) {
+    for (let from = shardMapKey(0); ;) {
       const key = await this.#firstFrom(from, Uint8Array.of(DiskTable.shard + 1));
       if (key === undefined) return names;
       const db = key[1]!;

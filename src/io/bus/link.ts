@@ -155,7 +155,7 @@ export class Link implements Dialler {
       socket.setNoDelay(true).setKeepAlive(true, this.#host.context.limits.keepAliveMs);
     });
     socket.on(state.hasTls ? 'secureConnect' : 'connect', () => this.#begin(state));
-    socket.on('data', chunk => this.#receive(socket, chunk));
+    socket.on('data', (chunk: Buffer) => this.#receive(socket, chunk));
     socket.on('error', error => this.#fail(socket, describe(error)));
     socket.on('end', () => this.#fail(socket, 'the peer closed the connection'));
     socket.on('close', () => this.#fail(socket, 'the connection closed'));

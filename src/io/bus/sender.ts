@@ -69,7 +69,7 @@ export class Sender {
   flush(): void {
     this.#scheduled = false;
     if (this.#closed) return;
-    for (let writes = 0; !this.#writing && this.#writer.take(this.#batch); ) {
+    for (let writes = 0; !this.#writing && this.#writer.take(this.#batch);) {
       this.#write();
       if (++writes < MAX_WRITES_PER_ITERATION) continue;
       if (!this.#writing && !this.#writer.isEmpty) this.#schedule();

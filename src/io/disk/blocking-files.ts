@@ -97,7 +97,7 @@ export function requireFile(path: string): number {
 export function readInto<Target extends Buffer>(target: Target, path: string, position: number): Target {
   const file = openSync(path, 'r');
   try {
-    for (let filled = 0; filled < target.length; ) {
+    for (let filled = 0; filled < target.length;) {
       const count = readSync(file, target, filled, target.length - filled, position + filled);
       if (count === 0) return target.fill(0, filled);
       filled += count;

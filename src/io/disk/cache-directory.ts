@@ -127,7 +127,7 @@ async function* chunksIn(file: FileHandle): AsyncGenerator<Uint8Array> {
     if (bytesRead < length) throw new Error('it ends early');
     return buffer;
   }
-  for (let crc = 0, header = await take(HEADER_BYTES); !header.equals(headerOf(0, crc)); ) {
+  for (let crc = 0, header = await take(HEADER_BYTES); !header.equals(headerOf(0, crc));) {
     const length = Math.min(header.readUInt32LE(0), MAX_CHUNK_BYTES);
     const bytes = await take(length + HEADER_BYTES);
     const chunk = bytes.subarray(0, length);

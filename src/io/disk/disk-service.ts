@@ -17,7 +17,7 @@ const MEASURE_MS = 1_000;
 /** The disk thread's end of its channel to `DiskThread`. */
 export interface ServicePort {
   on(event: 'message', listener: (request: ThreadRequest) => void): void;
-  postMessage(message: ThreadMessage, transferred?: ArrayBuffer[]): void;
+  postMessage(message: ThreadMessage, transferred: ArrayBuffer[]): void;
 }
 
 /** What the disk thread does. It handles requests in order; scans, backups and merges go on between them. */
@@ -150,7 +150,7 @@ export class DiskService {
     if (scan === undefined) return;
     let isDone = false;
     const failure = attempt(`read ${this.#path}`, () => {
-      for (scan.bytesAhead -= consumedBytes; scan.bytesAhead < MAX_BYTES_AHEAD; ) {
+      for (scan.bytesAhead -= consumedBytes; scan.bytesAhead < MAX_BYTES_AHEAD;) {
         const { done = false, value: chunk } = scan.chunks.next();
         isDone = done;
         if (isDone) return;

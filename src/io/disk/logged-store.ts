@@ -292,7 +292,7 @@ export class LoggedStore {
   endRewrite(damage: string | undefined, ranges: readonly KeyRange[]): void {
     if (!this.checkpoint()) throw new StoreError('full', 'there is no space for a checkpoint');
     if (this.damage !== damage) throw new StoreError('corrupt', `more damage was found: ${this.damage}`);
-    for (let isDropped = false; !isDropped; ) {
+    for (let isDropped = false; !isDropped;) {
       try {
         Array.from(dropStale(this.tree, ranges, this.#policy(true)));
         isDropped = true;

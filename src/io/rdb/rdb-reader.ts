@@ -57,7 +57,7 @@ export class RdbReader {
 
   /** Repeats `read` while it returns true and buffered bytes suffice, but at least once. */
   async readWhile(read: (input: RdbInput) => boolean): Promise<void> {
-    for (let continues = await this.read(read); continues; ) {
+    for (let continues = await this.read(read); continues;) {
       const start = this.#input.at;
       try {
         continues = read(this.#input);

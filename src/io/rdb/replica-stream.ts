@@ -149,7 +149,7 @@ class Handshake {
   }
 
   async *#take(byteLength: number): AsyncGenerator<Buffer> {
-    for (let left = byteLength; left > 0; ) {
+    for (let left = byteLength; left > 0;) {
       if (this.#left.length === 0) this.#left = await this.#nextOfFile();
       const chunk = this.#left.subarray(0, left);
       this.#left = this.#left.subarray(chunk.length);

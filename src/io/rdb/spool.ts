@@ -44,7 +44,7 @@ export class Spool implements AsyncIterable<Buffer> {
     try {
       const last = this.#segments.at(-1);
       const segment = last !== undefined && last.written < SEGMENT_BYTES ? last : this.#addSegment();
-      for (let at = 0; at < bytes.length; )
+      for (let at = 0; at < bytes.length;)
         at += writeSync(segment.fd, bytes, at, bytes.length - at, segment.written + at);
       segment.written += bytes.length;
     } catch (error) {
@@ -93,7 +93,7 @@ export class Spool implements AsyncIterable<Buffer> {
   /** Reads an ended spool from its start without consuming it. Call this before the iteration. */
   async *preview(): AsyncGenerator<Buffer> {
     for (const { fd, written } of [...this.#segments])
-      for (let at = 0; at < written; ) {
+      for (let at = 0; at < written;) {
         await nextIteration();
         if (this.#state === 'discarded') throw new DiscardedError();
         const chunk = readChunk(fd, at, written);

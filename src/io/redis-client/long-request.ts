@@ -30,7 +30,7 @@ export async function sendLongRequests(
 
 async function monitor(address: Endpoint, intervalMs: number, signal: AbortSignal): Promise<never> {
   await wait(intervalMs, undefined, { signal });
-  for (let missed = 0; missed < MAX_MISSED_PINGS; ) {
+  for (let missed = 0; missed < MAX_MISSED_PINGS;) {
     // An error reply, such as NOAUTH or LOADING, is a response too.
     const ping = sendRequests(address, [['PING']], intervalMs).catch(() => undefined);
     const [replies] = await Promise.all([ping, wait(intervalMs, undefined, { signal })]);

@@ -47,7 +47,7 @@ export class RespConnection<Text extends string | Buffer = string> implements Co
       returnFatalError: fail,
       returnBuffers,
     });
-    this.#socket.on('data', chunk => parser.execute(chunk));
+    this.#socket.on('data', (chunk: Buffer) => parser.execute(chunk));
     this.#socket.on('error', fail);
     this.#socket.on('close', closed);
   }

@@ -89,6 +89,6 @@ export function keysFlushedBy(store: RecordStore, upTo: Stamp, wantsAll: boolean
 }
 
 function* keysIn(list: Buffer): Generator<FlushedKey, void> {
-  for (const input = readerOf(list); input.remaining > 0; )
+  for (const input = readerOf(list); input.remaining > 0;)
     yield { key: Buffer.from(input.raw(input.varint())), isRevived: input.u8() === 1 };
 }

@@ -64,7 +64,7 @@ export class FlushRepairs {
 
   /** Reports the persisted repairs to the journal again. */
   *rewrite(budget: RewriteBudget): Steps<void> {
-    for (let i = 0; i < this.#persisted; ) {
+    for (let i = 0; i < this.#persisted;) {
       const repair = this.#repairs.at(i)!;
       if (!budget.take(repair.key.length)) yield;
       else {

@@ -85,7 +85,7 @@ export class OutgoingDelta {
     let position = FIRST_POSITION;
     let bytes = 0;
     let largeBytes = 0;
-    for (let budget = RECORDS_PER_PART; budget > 0 && bytes < maxBytes; ) {
+    for (let budget = RECORDS_PER_PART; budget > 0 && bytes < maxBytes;) {
       const isAnnounced = this.#announced !== undefined;
       const candidate: Candidate | undefined = this.#announced ?? this.#round.next().value;
       this.#announced = undefined;
@@ -170,7 +170,7 @@ function prefetch({ prefetcher }: RecordStore, positions: Float64Array): void {
 }
 
 function* scan(store: RecordStore, { from, to, summary: known }: KeyRange): Generator<Candidate, void, void> {
-  for (let cursor = from; cursor < to; ) {
+  for (let cursor = from; cursor < to;) {
     const slot = store.slots.firstFrom(slotAt(cursor));
     if (slot < 0 || scanPositionOf(slot, 0) >= to) return;
     const start = Math.max(cursor, scanPositionOf(slot, 0));

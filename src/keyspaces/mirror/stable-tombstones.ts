@@ -64,7 +64,7 @@ export class StableTombstones {
     }
     // Each removal needs a disk write.
     if (durability.refusal !== undefined || !takesDeletion(durability.space)) return;
-    for (let left = budget; left > 0 && this.#slot >= 0; ) left -= this.#removeSome(left, stableUpTo);
+    for (let left = budget; left > 0 && this.#slot >= 0;) left -= this.#removeSome(left, stableUpTo);
   }
 
   /** @returns the number of records examined, at least 1. */

@@ -53,8 +53,7 @@ export interface ForwardReply {
  * according to its ring it is not a replica of the key.
  */
 export type Declined =
-  | { readonly status: 'declined'; readonly reason: string }
-  | { readonly status: 'moved'; readonly reason: string };
+  { readonly status: 'declined'; readonly reason: string } | { readonly status: 'moved'; readonly reason: string };
 
 export function isDeclined(outcome: Outcome | Declined): outcome is Declined {
   return outcome.status === 'declined' || outcome.status === 'moved';

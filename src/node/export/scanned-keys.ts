@@ -138,7 +138,7 @@ export class ScannedKeys {
         results[i] = result;
         if (--left === 0 && isWaiting) this.#wake();
       });
-    for (isWaiting = true; left > 0; ) yield WAITING;
+    for (isWaiting = true; left > 0;) yield WAITING;
     return results;
   }
 

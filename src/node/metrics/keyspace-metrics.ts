@@ -46,13 +46,7 @@ export const KEYSPACE_METRICS: readonly Metric[] = [
 ];
 
 type NumberField =
-  | 'keys'
-  | 'expiring'
-  | 'tombstones'
-  | 'usedBytes'
-  | 'maxMemoryBytes'
-  | 'rebuildingSlots'
-  | 'evictedKeys';
+  'keys' | 'expiring' | 'tombstones' | 'usedBytes' | 'maxMemoryBytes' | 'rebuildingSlots' | 'evictedKeys';
 
 function perKeyspace(type: 'counter' | 'gauge', name: string, field: NumberField, help: string): Metric {
   return {

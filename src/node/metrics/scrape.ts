@@ -8,9 +8,7 @@ import type { Node } from '../node.ts';
 
 /** The names in `Server.statistics`. */
 export type Statistic =
-  | keyof (Node['counters'] & Node['clients']['counters'] & EngineGauges)
-  | 'usedCpuSys'
-  | 'usedCpuUser';
+  keyof (Node['counters'] & Node['clients']['counters'] & EngineGauges) | 'usedCpuSys' | 'usedCpuUser';
 
 /** One scrape of a node. Values that several metrics share are measured once. */
 export class Scrape {

@@ -45,7 +45,7 @@ export class Decompressor {
     const { length } = output;
     let from = this.#from;
     let to = this.#to;
-    for (const limit = to + bytes; from < input.length && to <= limit; ) {
+    for (const limit = to + bytes; from < input.length && to <= limit;) {
       const control = input[from++]!;
       if (control < MAX_LITERALS) {
         const end = from + control + 1;
@@ -101,7 +101,7 @@ export function compress(input: Uint8Array, isFast = false): Buffer | undefined 
   /** The input before this offset is in the output. */
   let done = 0;
   let to = 0;
-  for (let from = 0; from < lastStart; ) {
+  for (let from = 0; from < lastStart;) {
     const hash = hashAt(input, from);
     const source = SEEN[hash]! - base;
     SEEN[hash] = base + from;
@@ -144,7 +144,7 @@ function takePositions(count: number): number {
 /** @returns the offset in the output after them. */
 function copyLiterals(input: Uint8Array, start: number, end: number, output: Buffer, at: number): number {
   let to = at;
-  for (let from = start; from < end; ) {
+  for (let from = start; from < end;) {
     const runEnd = Math.min(end, from + MAX_LITERALS);
     output[to++] = runEnd - from - 1;
     while (from < runEnd) output[to++] = input[from++]!;

@@ -12,7 +12,7 @@ export class ProtobufMessage {
 
   /** @throws RdbFormatError */
   constructor(bytes: Buffer) {
-    for (const input = new RdbInput(bytes); input.remaining > 0; ) {
+    for (const input = new RdbInput(bytes); input.remaining > 0;) {
       const tag = readVarint(input);
       const values = this.#fields.get(tag >>> 3) ?? [];
       values.push(readValue(input, tag & 7));

@@ -58,7 +58,7 @@ export function* elementsIn(array: Buffer): Generator<Buffer, undefined> {
 
 /** The bulk strings and doubles of a reply, at any depth. */
 export function* stringsIn(reply: Buffer): Generator<Buffer> {
-  for (const tokens = new Tokens(reply); tokens.end < reply.length; ) {
+  for (const tokens = new Tokens(reply); tokens.end < reply.length;) {
     const type = reply[tokens.end];
     tokens.next();
     if (type === DOLLAR || type === DOUBLE) yield reply.subarray(tokens.contentStart, tokens.end - 2);

@@ -18,8 +18,7 @@ type CommandEntry = Entry & { readonly kind: 'command' };
  * Members and origins are text (u16 length), 0 and 1 are u8, and other numbers are f64.
  */
 export type AppendMessage =
-  | MessageOf<'append-reply'>
-  | (Omit<MessageOf<'append'>, 'entries'> & { readonly entries: readonly CommandEntry[] });
+  MessageOf<'append-reply'> | (Omit<MessageOf<'append'>, 'entries'> & { readonly entries: readonly CommandEntry[] });
 
 export function hasBinaryForm(message: Message): message is AppendMessage {
   if (message.type === 'append') return message.entries.every(({ kind }) => kind === 'command');

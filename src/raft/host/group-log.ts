@@ -160,7 +160,7 @@ export class GroupLog {
   /** @param stableAt an entry that is durable and still part of the member's log; undefined to wait for that. */
   *rewrite(stableAt: (index: number) => Entry | undefined, budget: RewriteBudget): Rewrite {
     const last = this.#last;
-    for (let index = 0; this.#snapshot !== undefined; ) {
+    for (let index = 0; this.#snapshot !== undefined;) {
       index = Math.max(index, this.#snapshot.meta.index + 1);
       if (index > Math.min(last, this.#last)) {
         this.#put(this.#keys.key(KEY.member), this.#id);

@@ -70,7 +70,7 @@ export class SpilledLog implements OlderEntries {
   append(log: Pick<Log, 'slice' | 'termAt'>, from: number, to: number): void {
     if (this.#space.pendingBytes > MAX_PENDING_BYTES || this.capacityBytes <= 0) return this.clear();
     if (this.#files.at(-1)?.last !== from - 1) this.clear();
-    for (let first = from; first <= to; ) {
+    for (let first = from; first <= to;) {
       const entries = log.slice(first, to, FILE_BYTES);
       const [parts, last] = [encode(entries), first + entries.length - 1];
       const content = this.#space.write(parts);
@@ -145,7 +145,7 @@ function encode(entries: readonly Entry[]): Uint8Array[] {
 
 function decode(content: Buffer): Entry[] {
   const entries: Entry[] = [];
-  for (const input = readerOf(content); input.remaining > 0; )
+  for (const input = readerOf(content); input.remaining > 0;)
     entries.push(parseEntry(unpackInPlace(input.raw(input.u32())))!);
   return entries;
 }

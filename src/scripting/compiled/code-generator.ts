@@ -94,7 +94,7 @@ class FunctionWriter {
   #blocks(): string {
     const { code } = this.#prototype;
     let text = '';
-    for (let pc = 0; pc < code.length; ) {
+    for (let pc = 0; pc < code.length;) {
       const start = pc;
       let statements = '';
       do {

@@ -197,7 +197,7 @@ function quantile(property: string, share: number): Reducer['begin'] {
       result(group, pace) {
         let numbers = lists[group]!;
         pace.add(100 * numbers.length);
-        for (let rank = Math.max(0, Math.ceil(share * numbers.length) - 1); numbers.length > 0; ) {
+        for (let rank = Math.max(0, Math.ceil(share * numbers.length) - 1); numbers.length > 0;) {
           const pivot = numbers[random(numbers.length)]!;
           const [lower, higher] = [numbers.filter(each => each < pivot), numbers.filter(each => each > pivot)];
           const firstHigher = numbers.length - higher.length;

@@ -154,7 +154,7 @@ export class KeyFeed {
   }
 
   *#allKeys(): Generator<string, undefined> {
-    for (let from = FIRST_POSITION; from < END_OF_KEYS; ) {
+    for (let from = FIRST_POSITION; from < END_OF_KEYS;) {
       const { keys, next } = pageOf(this.#dataset.store, from, KEYS_PER_PAGE, () => true);
       for (const key of keys) yield key.toString('latin1');
       from = next;

@@ -42,7 +42,7 @@ const input = new ByteReader();
 /** Visits the occurrences in a posting's payload. Each is the position of a field, and the distance from the last. */
 export function visitOccurrences(payload: Buffer, each: (field: number, position: number) => void): void {
   input.open(payload);
-  for (let position = 0; input.remaining > 0; ) {
+  for (let position = 0; input.remaining > 0;) {
     const field = input.varint();
     position += input.varint();
     each(field, position);
@@ -56,7 +56,7 @@ export function* visitOccurrencesInSlices(
   each: (field: number, position: number) => void,
 ): Steps<void> {
   const own = readerOf(Buffer.from(payload));
-  for (let position = 0; own.remaining > 0; ) {
+  for (let position = 0; own.remaining > 0;) {
     const field = own.varint();
     position += own.varint();
     each(field, position);

@@ -108,7 +108,7 @@ export function decodeParts(chunks: readonly Buffer[]): readonly Part[] {
 
 export function* valuesOfPart({ chunks }: Part, memory: MemoryAccount, pace: Pace): Generator<Value, undefined> {
   for (const chunk of chunks)
-    for (const input = readerOf(chunk); input.remaining > 0; ) {
+    for (const input = readerOf(chunk); input.remaining > 0;) {
       const { remaining } = input;
       const value = decodeValue(input);
       pace.add(remaining - input.remaining);

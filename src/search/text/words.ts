@@ -31,7 +31,7 @@ export function unescapedPunctuation(text: string): string {
 
 /** In lower case. */
 export function* wordsOf(text: string): Generator<string, void> {
-  for (let start = 0; start < text.length; ) {
+  for (let start = 0; start < text.length;) {
     const end = endOfWord(text, start);
     if (end > start) yield lowerCase(unescaped(text.slice(start, end)));
     start = end + 1;

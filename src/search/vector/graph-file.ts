@@ -29,7 +29,7 @@ export function* encodeSkeleton({ m, nodeLimit, layers, fingerprints, nodeOf }: 
   const words = new Int32Array(CHUNK_WORDS);
   for (const layer of layers) {
     const [rows, columns] = [rowsOf(layer, nodeLimit), 1 + layer.maxLinks];
-    for (let row = 0; row < rows; ) {
+    for (let row = 0; row < rows;) {
       let at = 0;
       for (; row < rows && at + columns <= CHUNK_WORDS; row++)
         for (let column = 0; column < columns; column++) words[at++] = layer.table.get(row, column);

@@ -232,7 +232,7 @@ export class Graph {
 
   /** Makes all vectors pending again, and frees the links. */
   *clear(pace: Pace): Steps<void> {
-    for (let node = FIRST_NODE; node < this.nodeLimit; ) {
+    for (let node = FIRST_NODE; node < this.nodeLimit;) {
       if (this.isLive(node)) this.moveFirst(node, PENDING);
       else node++;
       if (pace.spend(this.store.distanceNs)) yield;

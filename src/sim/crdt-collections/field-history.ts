@@ -11,17 +11,7 @@ import type { OperationOutcome } from '../workloads/operation.ts';
  * `expireField` sets that of named fields.
  */
 export type FieldCommand =
-  | 'read'
-  | 'write'
-  | 'add'
-  | 'remove'
-  | 'delete'
-  | 'overwrite'
-  | 'expire'
-  | 'expireField'
-  | 'persist'
-  | 'ttl'
-  | 'flush';
+  'read' | 'write' | 'add' | 'remove' | 'delete' | 'overwrite' | 'expire' | 'expireField' | 'persist' | 'ttl' | 'flush';
 
 /** An operation on a collection as its client saw it. Times are virtual milliseconds. */
 export interface FieldOperation {

@@ -26,7 +26,7 @@ const BLOCK_BYTES: readonly number[] = blockSizes();
 function blockSizes(): number[] {
   const pageUnits = PAGE_BYTES / UNIT_BYTES - 1;
   const sizes: number[] = [];
-  for (let units = MIN_BLOCK_BYTES / UNIT_BYTES; units * UNIT_BYTES < MAX_BLOCK_BYTES; ) {
+  for (let units = MIN_BLOCK_BYTES / UNIT_BYTES; units * UNIT_BYTES < MAX_BLOCK_BYTES;) {
     if ((sizes.at(-1) ?? 0) < MAX_SMALL_BLOCK_BYTES) units = Math.floor(pageUnits / Math.floor(pageUnits / units));
     sizes.push(units * UNIT_BYTES);
     units = Math.max(units + 1, Math.floor((units * 9) / 8));

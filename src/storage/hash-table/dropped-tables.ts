@@ -25,7 +25,7 @@ export class DroppedTables {
 
   /** @returns how many records were freed, at most `budget`. */
   free(budget: number, beforeFree?: (ref: RecordRef) => void): number {
-    for (let freed = 0; freed < budget; ) {
+    for (let freed = 0; freed < budget;) {
       if (this.#table === undefined) {
         const next = this.#waiting.pop();
         if (next === undefined) return freed;

@@ -84,7 +84,7 @@ export class SlotTable {
   #skipLess(hash: number): number {
     const words = this.#words;
     let cell = homeOf(this.#from, this.#homes, hash);
-    for (let step = 2; words[cell + 1] !== 0 && words[cell]! < hash; ) {
+    for (let step = 2; words[cell + 1] !== 0 && words[cell]! < hash;) {
       const next = cell + step;
       const isLess = next < this.#end && words[next + 1] !== 0 && words[next]! < hash;
       if (isLess || step === 2) cell = next;

@@ -15,7 +15,7 @@ const ZEROS = Buffer.alloc(BLOCK_BYTES);
 export function deltaBetween(base: Dot, before: Buffer, after: Uint8Array): ValueDelta | undefined {
   const ranges = [];
   let leftBytes = after.length / 2;
-  for (let at = 0; at < after.length; ) {
+  for (let at = 0; at < after.length;) {
     const old = at < before.length ? before.subarray(at, at + BLOCK_BYTES) : ZEROS;
     const block = after.subarray(at, at + old.length);
     if (old.compare(block, 0, block.length, 0, block.length) !== 0) {

@@ -449,7 +449,7 @@ export class Dataset implements CollectionRecords {
     const isCrowded = this.#store.accounts.keysIn(slot) > MAX_EXAMINED_KEYS;
     if (isCrowded && this.shared.context.logVersion >= SINCE.workingLimits) return true;
     let hasKeys = false;
-    for (let hash = 0; hash >= 0 && !hasKeys; )
+    for (let hash = 0; hash >= 0 && !hasKeys;)
       hash = this.#store.scan(slot, hash, 1, ref => {
         hasKeys ||= !this.#isPast(this.#store.records.expiryAtMs(ref));
       });

@@ -66,7 +66,7 @@ export class Producers {
   *list(): Steps<readonly Positions[]> {
     const producers: Positions[] = [];
     const { from, count } = keysWith(this.#map, MESSAGES_BY_PRODUCER);
-    for (let position = from; position < from + count; ) {
+    for (let position = from; position < from + count;) {
       const messages = this.#messagesOf(this.at(position).producer);
       position += messages.count;
       if (this.at(position - 1).id >= this.#oldestId) producers.push(messages);

@@ -91,7 +91,7 @@ async function moveJobs({ rng, observe }: Trial, connection: Connection): Promis
 
 /** Writes until the server refuses. @returns the number of keys that were sent. */
 async function fill(connection: Connection): Promise<number> {
-  for (let count = 0; ; ) {
+  for (let count = 0; ;) {
     const replies = await connection.pipeline(times(FILLERS_PER_STEP, () => ['SET', `filler:${count++}`, FILLER]));
     if (replies.some(reply => reply === undefined || reply.startsWith('-OOM'))) return count;
   }

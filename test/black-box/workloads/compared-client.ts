@@ -103,7 +103,7 @@ export class ComparedClient implements Workload {
     const related = this.#commandsFor(key);
     const commands = [this.#call(first, key)];
     const count = rng.chance(0.4) ? 1 : rng.logUniform(MAX_PIPELINE);
-    for (let work = this.#charge(commands[0]!); commands.length < count && work < MAX_BATCH_WORK; ) {
+    for (let work = this.#charge(commands[0]!); commands.length < count && work < MAX_BATCH_WORK;) {
       const command = rng.pick(rng.chance(0.8) ? related : this.#commands);
       commands.push(this.#call(command, related.includes(command) ? key : this.#generator.keyFor(command)));
       work += this.#charge(commands.at(-1)!);

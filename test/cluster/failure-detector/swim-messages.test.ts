@@ -62,7 +62,7 @@ class Bench {
 
   /** Lets time pass. The pings to `answering` members are acked, with right clocks. */
   run(ms: number, answering: readonly string[] = []): void {
-    for (const endMs = this.nowMs + ms; this.nowMs < endMs; ) {
+    for (const endMs = this.nowMs + ms; this.nowMs < endMs;) {
       this.nowMs += 100;
       this.swim.tick(this.nowMs);
       for (const { to, message } of this.ofType('ping')) {

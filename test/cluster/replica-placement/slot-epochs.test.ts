@@ -31,7 +31,7 @@ function member(name: string) {
 /** Random steps of every kind: changes that complete, get another target, are cancelled, or lose owners. */
 function stepsFrom(random: SeededRandom, first: Topology, count: number): Topology[] {
   const topologies = [first];
-  for (let joined = first.members.length; topologies.length < count; ) {
+  for (let joined = first.members.length; topologies.length < count;) {
     const topology = topologies.at(-1)!;
     try {
       topologies.push(step(topology));

@@ -185,7 +185,7 @@ export class GroupNetwork {
 
   /** Lets time pass until the condition holds. @returns whether it does. */
   until(holds: () => boolean, boundMs = 20_000): boolean {
-    for (const endMs = this.nowMs + boundMs; !holds(); ) {
+    for (const endMs = this.nowMs + boundMs; !holds();) {
       if (this.nowMs >= endMs) return false;
       this.pass(TICK_MS);
     }
@@ -193,7 +193,7 @@ export class GroupNetwork {
   }
 
   pass(ms: number): void {
-    for (const endMs = this.nowMs + ms; this.nowMs < endMs; ) {
+    for (const endMs = this.nowMs + ms; this.nowMs < endMs;) {
       this.skip(TICK_MS);
       for (const node of this.nodes.values()) {
         if (node.isUp) node.agent.tick();

@@ -30,7 +30,7 @@ describe('a peer that reads nothing', () => {
     let sent = 0;
     let peak = 0;
     // Fill the kernel's buffers first, then the queue, until it stays full.
-    for (let full = 0; full < 50; ) {
+    for (let full = 0; full < 50;) {
       full++;
       while (a.bus.send('b', head, body)) {
         sent++;

@@ -48,7 +48,7 @@ function numbered(number: number, bytes: number): Buffer {
 /** A simple parser to compare with: the kind and payload of each frame. */
 function framesOf(bytes: Buffer): { kind: number; payload: Buffer }[] {
   const frames: { kind: number; payload: Buffer }[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = bytes.readUIntBE(at + 1, 3);
     frames.push({ kind: bytes[at]!, payload: bytes.subarray(at + HEADER_BYTES, at + HEADER_BYTES + length) });
     at += HEADER_BYTES + length;
@@ -88,7 +88,7 @@ describe('frames', () => {
         }
         const bytes = takeAll(writer);
         const chunks: Buffer[] = [];
-        for (let at = 0; at < bytes.length; ) {
+        for (let at = 0; at < bytes.length;) {
           const size = cut.next().value as number;
           chunks.push(Buffer.from(bytes.subarray(at, at + size)));
           at += size;

@@ -129,7 +129,7 @@ export async function rawPeer(to: TestBus, name: string): Promise<Socket> {
   });
   socket.write(handshake.start());
   await new Promise<void>((resolve, reject) => {
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       const outcome = handshake.receive(chunk);
       if (outcome.kind === 'continue') return outcome.reply === undefined || socket.write(outcome.reply);
       socket.removeAllListeners('data');

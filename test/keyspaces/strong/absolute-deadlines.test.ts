@@ -36,7 +36,7 @@ class Replica {
     const snapshot = new SnapshotEncoder(1, this.machine.replica);
     this.machine = testMachine();
     const installer = new SnapshotInstaller(this.machine.replica, () => {});
-    for (let offset = 0, isLast = false; !isLast; ) {
+    for (let offset = 0, isLast = false; !isLast;) {
       const chunk = snapshot.read(offset, 1 << 20)!;
       installer.add(chunk.data);
       offset += chunk.data.length;

@@ -93,7 +93,7 @@ it('SSCAN with MATCH bounds the bytes of a page, and still returns every member'
   const machine = testMachine();
   runOn(machine, ['SADD', 's', ...Array.from({ length: 100 }, (_, i) => String(i).padEnd(30_000, '.'))]);
   const pages: number[] = [];
-  for (let cursor = '0'; pages.length === 0 || cursor !== '0'; ) {
+  for (let cursor = '0'; pages.length === 0 || cursor !== '0';) {
     const lines = runOn(machine, ['SSCAN', 's', cursor, 'MATCH', '*.', 'COUNT', '1000']).split('\r\n');
     cursor = lines[2]!;
     pages.push(Number(lines[3]!.slice(1)));

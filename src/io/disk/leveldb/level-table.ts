@@ -78,7 +78,7 @@ function parseBlock(block: Buffer): LevelEntry[] {
   const restarts = block.readUInt32LE(block.length - 4);
   const input = new VarintReader(block.subarray(0, Math.max(0, block.length - 4 * (1 + restarts))));
   const entries: LevelEntry[] = [];
-  for (let previous: Buffer = Buffer.alloc(0); input.hasMore; ) {
+  for (let previous: Buffer = Buffer.alloc(0); input.hasMore;) {
     const [shared, unshared, valueBytes] = [input.number(), input.number(), input.number()];
     previous = Buffer.concat([previous.subarray(0, shared), input.bytes(unshared)]);
     const [parsed, stored] = [parseKey(previous), input.bytes(valueBytes)];

@@ -16,7 +16,7 @@ export class Memtable {
   constructor(blocks: Iterable<FilledBlock>, withValues: readonly KeyRange[] | 'all') {
     const writer = new BlockWriter();
     for (const block of blocks)
-      for (const entry = new BlockReader(block); entry.next(); ) {
+      for (const entry = new BlockReader(block); entry.next();) {
         const isWanted =
           withValues === 'all' ||
           withValues.some(([from, to]) => entry.compareKey(from) >= 0 && entry.compareKey(to) < 0);
@@ -50,7 +50,7 @@ export class Memtable {
   /** Removes from a block of earlier changes what these hide, in place. */
   filter(earlier: FilledBlock): FilledBlock {
     let length = 0;
-    for (const entry = new BlockReader(earlier); entry.next(); )
+    for (const entry = new BlockReader(earlier); entry.next();)
       if (entry.operation === 'deleteRange' || !this.hides(entry.key))
         length += entry.bytes.copy(entry.bytes, length, entry.at, entry.at + entry.byteLength);
     return { block: earlier.block, length };

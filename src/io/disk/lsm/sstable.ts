@@ -125,7 +125,7 @@ export class SSTable {
     for (let i = 0; i < this.blockCount; i++) {
       const { from, to, crc } = this.block(i);
       let sum = 0;
-      for (let at = from; at < to; ) {
+      for (let at = from; at < to;) {
         const start = at % window.length;
         if (start === 0) readInto(window, this.path, at);
         const part = window.subarray(start, start + to - at);

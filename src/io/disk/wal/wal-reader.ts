@@ -65,7 +65,7 @@ function check(file: SegmentFile, from: number): Omit<CheckedSegment, 'segment'>
   let hasLaterRecords = false;
   let firstRecord: number | undefined;
   let records: [number, number] | undefined;
-  for (let at = from; at < file.end; ) {
+  for (let at = from; at < file.end;) {
     const record = file.recordAt(at);
     if (record === undefined) {
       if (badAt === undefined && file.isZeroFrom(at)) break;
@@ -100,7 +100,7 @@ export function* blocksOf(
   let filled = 0;
   try {
     for (const bytes of payloadsOf(directory, segments)) {
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         const copied = bytes.copy(block, filled, at);
         at += copied;
         filled += copied;
@@ -134,7 +134,7 @@ function* payloadsOf(directory: string, segments: readonly CheckedSegment[]): Ge
 }
 
 function lengthOfWholeEntries(block: Buffer): number {
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const end = endOfEntry(block, at);
     if (end === undefined || end > block.length) return at;
     at = end;
@@ -197,7 +197,7 @@ class SegmentFile {
   nextRecord(from: number): number {
     const wanted = Buffer.alloc(3);
     wanted.writeUIntLE(this.#mark >>> 8, 0, wanted.length);
-    for (let at = from; at + RECORD_HEADER_BYTES <= this.end; ) {
+    for (let at = from; at + RECORD_HEADER_BYTES <= this.end;) {
       const bytes = this.view(at + 9);
       const found = bytes.indexOf(wanted);
       if (found >= 0 && this.recordAt(at + found) !== undefined) return at + found;
@@ -213,7 +213,7 @@ class SegmentFile {
   }
 
   *views(from: number, to: number): Generator<Buffer> {
-    for (let at = from; at < to; ) {
+    for (let at = from; at < to;) {
       const bytes = this.view(at, to);
       at += bytes.length;
       yield bytes;

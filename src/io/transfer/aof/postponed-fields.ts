@@ -43,7 +43,7 @@ export async function restoreFieldExpiries(send: Send): Promise<void> {
 
 /** Scans the hashes side by side, a page of each per round. */
 async function restoreHashes(send: Send, keys: readonly Buffer[]): Promise<void> {
-  for (let scans = keys.map(key => ({ key, cursor: '0' })); scans.length > 0; ) {
+  for (let scans = keys.map(key => ({ key, cursor: '0' })); scans.length > 0;) {
     const replies = await sendAny(
       send,
       scans.map(({ key, cursor }) => ['HSCAN', key, cursor, 'COUNT', '200']),

@@ -89,7 +89,7 @@ export class ReplicaLink {
     const { signal } = this.#closing;
     const timer = setInterval(() => this.acknowledge(), ACK_MS);
     try {
-      for (let retryMs = FIRST_RETRY_MS, lastReason = ''; !signal.aborted; ) {
+      for (let retryMs = FIRST_RETRY_MS, lastReason = ''; !signal.aborted;) {
         const reason = await this.#connect().catch((error: unknown) => this.#reasonToRetry(error));
         if (this.isStreaming) [retryMs, lastReason] = [FIRST_RETRY_MS, ''];
         this.isStreaming = false;

@@ -37,7 +37,7 @@ export class SlotTransactions {
    */
   run(key: string | Buffer, plan: Plan): Promise<readonly Reply<Buffer>[]> {
     return this.#withConnection(async connection => {
-      for (let mayHaveRun = false; ; ) {
+      for (let mayHaveRun = false; ;) {
         const watched = await connection.repeat([['UNWATCH'], ['WATCH', key], ['GET', key]], false);
         const commands = plan(watched.at(-1)?.toString(), mayHaveRun);
         if (commands.length === 0) return [];

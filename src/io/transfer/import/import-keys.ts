@@ -50,7 +50,7 @@ export async function importKeys(
         [Buffer, Buffer[]],
       ];
       cursor = next;
-      for (let at = 0; at < keys.length; ) {
+      for (let at = 0; at < keys.length;) {
         const some = keys.slice(at, at + count);
         at += some.length;
         const bytes = await importBatch(source, db, some, importer);

@@ -86,7 +86,7 @@ export async function readValue(
   if (isStream(encoding) || isStreamOfRedis8(encoding)) return { type: 'stream', parts: streamParts(reader, encoding) };
   if (encoding === MODULE_VALUE) return readModuleValue(reader);
   if (encoding === ARRAY) {
-    for (let left = await reader.read(skipArrayHeader); left > 0; )
+    for (let left = await reader.read(skipArrayHeader); left > 0;)
       left -= (await reader.readSome(Math.min(left, ELEMENTS_PER_READ), skipArrayElement)).length;
     return { unsupported: 'arrays' };
   }
@@ -133,7 +133,7 @@ async function* elementsOf(
   mapExpiry: MapExpiry,
 ): AsyncGenerator<Iterable<ElementArgs>> {
   const { type, isCounted, readPart } = encoding.readHeader ? await reader.read(encoding.readHeader) : encoding;
-  for (let left = isCounted ? await reader.read(readCount) : 1; left > 0; ) {
+  for (let left = isCounted ? await reader.read(readCount) : 1; left > 0;) {
     const parts = await reader.readSome(Math.min(left, ELEMENTS_PER_READ), readPart);
     left -= parts.length;
     yield argsIn(type, parts, mapExpiry);
@@ -189,7 +189,7 @@ async function readStreamEnd(
   nodeCount: number,
   encoding: number,
 ): Promise<{ readonly state: StreamState; readonly groups: readonly StreamPart[] }> {
-  for (let left = nodeCount; left > 0; )
+  for (let left = nodeCount; left > 0;)
     left -= (await reader.readSome(Math.min(left, ELEMENTS_PER_READ), readStreamNode)).length;
   const state = await reader.read(input => readStreamState(input, encoding));
   const groups: Iterable<StreamPart>[] = [];

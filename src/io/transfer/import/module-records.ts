@@ -52,7 +52,7 @@ async function readValkeyIndexes(
 ): Promise<readonly SavedIndex[]> {
   const indexes: SavedIndex[] = [];
   let failure = version === VALKEY_INDEX_RECORD.version ? undefined : `version ${version} of their format is unknown`;
-  for (let supplements = 0; ; ) {
+  for (let supplements = 0; ;) {
     const field = await reader.read(readModuleField);
     if (field === undefined) break;
     if (typeof field !== 'object' || failure !== undefined) continue;
@@ -81,7 +81,7 @@ async function readValues(
   maxBytes: number,
 ): Promise<{ readonly values: readonly RecordValue[]; readonly isWhole: boolean }> {
   const values: RecordValue[] = [];
-  for (let bytes = 0; ; ) {
+  for (let bytes = 0; ;) {
     const field = await reader.read(readModuleField);
     if (field === undefined) return { values, isWhole: bytes <= maxBytes };
     const isString = typeof field === 'object';

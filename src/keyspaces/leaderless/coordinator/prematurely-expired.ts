@@ -45,7 +45,7 @@ export class PrematurelyExpired {
       this.#isScanning = true;
       this.#latestExpiryMs = NEVER;
     }
-    for (let left = PER_TASK.records; left > 0 && this.#readsInFlight < MAX_READS_IN_FLIGHT; ) {
+    for (let left = PER_TASK.records; left > 0 && this.#readsInFlight < MAX_READS_IN_FLIGHT;) {
       const slot = store.accounts.tombstoneSlots.firstFrom(this.#slot);
       if (slot < 0) {
         this.#slot = 0;

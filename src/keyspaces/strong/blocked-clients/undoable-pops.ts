@@ -143,7 +143,7 @@ export function hasMisplacedRecords({ internal: records, shared }: Databases): b
 /** @param matches gets each record's first item. @returns their ids. */
 function findRecords(records: Dataset, matches: (id: Buffer, item: Buffer) => boolean): Buffer[] {
   const ids: Buffer[] = [];
-  for (let position = FIRST_POSITION; position < END_OF_KEYS; ) {
+  for (let position = FIRST_POSITION; position < END_OF_KEYS;) {
     const { keys, next } = records.list(position, Number.POSITIVE_INFINITY, 'list');
     for (const id of keys) if (matches(id, records.collections.open(id, 'list').at(0)!)) ids.push(id);
     records.collections.commit();

@@ -61,7 +61,7 @@ export class Outbox {
   nextDelivery(): Delivery | undefined {
     const stream = this.#open();
     const chunks: Chunk[] = [];
-    for (let bytes = 0; bytes < DELIVERY_BYTES && chunks.length < DELIVERY_CHUNKS; ) {
+    for (let bytes = 0; bytes < DELIVERY_BYTES && chunks.length < DELIVERY_CHUNKS;) {
       const chunk = chunkAt(stream, chunks.length);
       if (chunk === undefined) break;
       chunks.push(chunk);

@@ -168,7 +168,7 @@ export function serverOf(map: ShardMap, slot: number): ShardId | undefined {
 /** Splits a range wherever `serverOf` changes. */
 export function* splitByServer(map: ShardMap, range: SlotRange): Generator<SlotRange, undefined> {
   const frozenEnds = map.transfer === null ? [] : [map.transfer.first - 1, map.transfer.last];
-  for (let { first } = range; first <= range.last; ) {
+  for (let { first } = range; first <= range.last;) {
     const last = Math.min(range.last, runAt(map, first).last, ...frozenEnds.filter(end => end >= first));
     yield { first, last };
     first = last + 1;

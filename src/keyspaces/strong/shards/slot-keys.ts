@@ -18,7 +18,7 @@ export function* keysIn(
   from = FIRST_POSITION,
 ): Generator<SlotKey, undefined> {
   const end = scanPositionOf(last + 1, 0);
-  for (let next = Math.max(from, scanPositionOf(first, 0)); next < end; ) {
+  for (let next = Math.max(from, scanPositionOf(first, 0)); next < end;) {
     const page = pageOf(dataset.store, next, KEYS_PER_PAGE, (_, slot) => slot <= last);
     yield* page.keys
       .map((key, i) => ({ key, position: page.positions[i]! }))

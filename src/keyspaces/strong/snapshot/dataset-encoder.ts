@@ -159,7 +159,7 @@ export class DatasetEncoder {
     const parts = this.#preserved.take();
     // Each frame has one key. One in several parts ends with its value, which may be too long to copy.
     const long = parts.length > 2 && parts.at(-1)!.length > MAX_COPIED_BYTES ? (parts.at(-1) as Buffer) : undefined;
-    for (const input = readerOf(Buffer.concat(long ? parts.slice(0, -1) : parts)); input.remaining > 0; ) {
+    for (const input = readerOf(Buffer.concat(long ? parts.slice(0, -1) : parts)); input.remaining > 0;) {
       const [_length, slot, _removedAt, key] = [input.u32(), input.u16(), input.f64(), input.bytes()];
       const [type, _version, deadline, length] = [input.u8(), input.f64(), input.f64(), input.u32()];
       const value = long ?? input.raw(length);

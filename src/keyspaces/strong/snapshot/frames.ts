@@ -37,7 +37,7 @@ export class FrameAssembler {
   /** Yields the frames that the chunk completes, without their lengths. They are views of it, or own their memory. */
   *add({ buffer, byteOffset, length }: Uint8Array): Generator<Buffer> {
     const chunk = Buffer.from(buffer, byteOffset, length);
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       const copied = chunk.copy(this.#target, this.#filled, at);
       at += copied;
       this.#filled += copied;

@@ -84,7 +84,7 @@ export class KeyChunks implements KeyOutput {
 
   /** @returns whether the copy has ended. */
   #fill(out: ByteWriter, maxBytes: number): boolean {
-    for (let slices = 0; out.length < maxBytes && slices < SLICES_PER_CHUNK; ) {
+    for (let slices = 0; out.length < maxBytes && slices < SLICES_PER_CHUNK;) {
       if (this.#items.isEmpty) {
         const { done } = this.#steps.next();
         this.#queueParts();
@@ -108,7 +108,7 @@ function writePart(out: ByteWriter, part: Uint8Array): void {
 export function chunkReader(output: KeyOutput, isWanted: (slot: number) => boolean): (chunk: Uint8Array) => void {
   let isCopying = false;
   return ({ buffer, byteOffset, length }) => {
-    for (const input = readerOf(Buffer.from(buffer, byteOffset, length)); input.remaining > 0; ) {
+    for (const input = readerOf(Buffer.from(buffer, byteOffset, length)); input.remaining > 0;) {
       const kind = input.u8();
       if (kind === FAILURE) throw new CopyError(input.bytes().toString());
       if (kind === PART) {

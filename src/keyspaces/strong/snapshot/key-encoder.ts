@@ -70,7 +70,7 @@ export class KeyEncoder {
   /** Writes whole keys, for about one time slice. @returns false at the end. @throws CopyError */
   *writeSome(): Steps<boolean> {
     const { dataset, isWanted } = this.#source;
-    for (const slices = this.#slices; slices === this.#slices; ) {
+    for (const slices = this.#slices; slices === this.#slices;) {
       if (!dataset.visitRecords(isWanted, this.#visit)) return false;
       while (this.#deferred.length > 0) yield* this.#deferred.pop()!;
       if (this.#spend(0)) yield;

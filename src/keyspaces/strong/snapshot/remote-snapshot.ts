@@ -86,7 +86,7 @@ export class RemoteSnapshot {
 
   *#chunks(wake: () => void): Generator<Uint8Array | typeof WAITING> {
     this.#request(0);
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       const { data, isLast } = yield* this.#nextChunk(wake);
       offset += data.length;
       if (!isLast) this.#request(offset);

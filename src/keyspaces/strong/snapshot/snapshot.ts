@@ -77,7 +77,7 @@ export class SnapshotEncoder {
 
   #takeBytes(maxBytes: number): Buffer {
     const parts: Uint8Array[] = [];
-    for (let left = maxBytes; left > 0 && !this.#isRead; ) {
+    for (let left = maxBytes; left > 0 && !this.#isRead;) {
       const first = this.#unread.peek();
       if (first === undefined) {
         for (const part of this.#takeFrame()) this.#unread.put(part);

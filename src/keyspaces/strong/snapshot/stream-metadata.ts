@@ -94,7 +94,7 @@ function beforeEntries(elements: Iterable<Element>): readonly Element[] {
 /** Binary search. The indexes for which the condition holds must come first. */
 function countWhile(length: number, holds: (index: number) => boolean): number {
   let low = 0;
-  for (let high = length; low < high; ) {
+  for (let high = length; low < high;) {
     const middle = (low + high) >>> 1;
     if (holds(middle)) low = middle + 1;
     else high = middle;

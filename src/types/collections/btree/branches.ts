@@ -138,7 +138,7 @@ export class Branches {
     const first = node.firstWordAt(last);
     const second = node.secondWordAt(last);
     let low = 1;
-    for (let high = last + 1; low < high; ) {
+    for (let high = last + 1; low < high;) {
       const middle = (low + high) >>> 1;
       const isTie = node.firstWordAt(middle) === first && node.secondWordAt(middle) === second;
       if (isTie && this.leaf.open(this.#firstLeafOf(node.pageAt(middle))).compare(0, first, second, key) > 0)

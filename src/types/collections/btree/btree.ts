@@ -222,7 +222,7 @@ export class BTree {
 
   /** Removes a range of elements, one leaf at a time. */
   removeRange(position: number, count: number): void {
-    for (let left = Math.min(count, this.size - position); left > 0; )
+    for (let left = Math.min(count, this.size - position); left > 0;)
       left -= this.#removeSlots(this.at(position), left);
   }
 

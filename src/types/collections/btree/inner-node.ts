@@ -93,7 +93,7 @@ export class InnerNode {
     const words = this.#words;
     const start = this.#childAt(0);
     let low = 1;
-    for (let high = this.count; low < high; ) {
+    for (let high = this.count; low < high;) {
       const middle = (low + high) >>> 1;
       const at = start + STRIDE * middle;
       const word = words[at + FIRST]!;

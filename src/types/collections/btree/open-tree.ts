@@ -95,7 +95,7 @@ class LeafChain {
   *read(): Steps<Level> {
     const level = new Level();
     let left = PER_SLICE.lookups;
-    for (let page = this.#first; page !== NO_PAGE; ) {
+    for (let page = this.#first; page !== NO_PAGE;) {
       const leaf = this.#check(page);
       const { next, size, first, second } = leaf;
       level.add({ page, size, first, second });

@@ -40,7 +40,7 @@ export class PackedExpiringHash extends PackedHash implements HashWithDeadlines 
   get earliest(): EarliestDeadlines {
     const { elements } = this;
     const earliest = new EarliestDeadlines();
-    for (let at = elements.offsetOf(0); elements.has(at); ) {
+    for (let at = elements.offsetOf(0); elements.has(at);) {
       at = elements.next(elements.next(at));
       earliest.add(elements.doubleAt(at - DEADLINE_BYTES));
     }

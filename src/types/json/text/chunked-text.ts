@@ -40,7 +40,7 @@ export class ChunkedText {
     const offsets = this.#offsets;
     if (offset >= offsets[this.#lastPosition]! && offset < offsets[this.#lastPosition + 1]!) return this.#lastPosition;
     let low = 0;
-    for (let high = this.chunks.length - 1; low < high; ) {
+    for (let high = this.chunks.length - 1; low < high;) {
       const middle = (low + high + 1) >>> 1;
       if (offsets[middle]! <= offset) low = middle;
       else high = middle - 1;

@@ -69,7 +69,7 @@ export function* splitIntoChunks(text: Buffer, startDepth: number, meter: Meter)
   if (startDepth === 0 && text.length <= CHUNK_BYTES) return [text];
   meter.memory.hold(text.length);
   const chunks: Buffer[] = [];
-  for (let start = 0, depth = startDepth; start < text.length; ) {
+  for (let start = 0, depth = startDepth; start < text.length;) {
     const part = text.subarray(start, nextBoundary(text, start));
     const summary = summarize(part, depth);
     chunks.push(depth === 0 ? part : withSummary(part, depth, summary));

@@ -66,7 +66,7 @@ function ftruncateSync(descriptor: number, size: number): void {
 
 function writeFileSync(file: string | number, content: string | Uint8Array, options?: { flush?: boolean }): void {
   if (typeof file === 'string') return withFile(file, 'w', descriptor => writeFileSync(descriptor, content, options));
-  for (let rest = Buffer.from(content); rest.length > 0; ) {
+  for (let rest = Buffer.from(content); rest.length > 0;) {
     const open = opened('write', file);
     const written = current.volume.write(open.node, rest, open.at);
     open.at += written;

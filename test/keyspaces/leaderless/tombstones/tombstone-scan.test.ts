@@ -32,7 +32,7 @@ function walking() {
   const steps = (budget: number, limit: number) => {
     const counts: number[] = [];
     const seen = new Set<string>();
-    for (walk.begin(); !walk.isDone; ) {
+    for (walk.begin(); !walk.isDone;) {
       const entries = walk.next(budget, limit)?.entries ?? [];
       for (const { slot, hash } of entries) seen.add(`${slot}:${hash}`);
       counts.push(entries.length);

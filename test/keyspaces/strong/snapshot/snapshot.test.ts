@@ -51,7 +51,7 @@ function run(on: StateMachine, next: Batch, wantsReplies = false): string {
 function readAll(snapshot: SnapshotEncoder, maxBytes: number, between: () => void = () => {}): StateMachine {
   const target = machine();
   const reader = new SnapshotInstaller(target.replica, () => {});
-  for (let offset = 0, isLast = false; !isLast; ) {
+  for (let offset = 0, isLast = false; !isLast;) {
     if (offset > 0) between();
     const chunk = snapshot.read(offset, maxBytes)!;
     expect(snapshot.read(offset, maxBytes)).toBe(chunk);
