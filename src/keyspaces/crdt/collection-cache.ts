@@ -45,8 +45,16 @@ export interface CachedField {
   readonly expiry?: Pick<Expiry, 'atMs'> | undefined;
 }
 
+/** A collection that stays between commands. */
+interface Entry {
+  readonly name: string;
+  /** It has its fields of one type that were written at or after this time. */
+  readonly cutoffMs: number;
+  isUsed: boolean;
+}
+
 /**
- * An LRU cache of CRDT collections, materialized as a Redis dataset, so that all keyspaces run the same command code.
+ * A cache of CRDT collections, materialized as a Redis dataset, so that all keyspaces run the same command code.
  * The records are the source of truth: any key may be dropped here and reloaded from them.
  */
 export class CollectionCache {
@@ -56,14 +64,11 @@ export class CollectionCache {
   readonly edits = new EditRecorder();
   readonly #host: CacheHost;
   readonly #reservation: Reservation;
-  /**
-   * The collections that stay between commands, by `keyName` and the most recently used last. Each has its fields of one
-   * type that were written at or after this time.
-   */
-  readonly #entries = new Map<string, number>();
+  /** By `keyName`, in the order in which eviction visits them. */
+  readonly #entries = new Map<string, Entry>();
   #entryBytes = 0;
   /** The largest collection, with its size when it was loaded. */
-  #largest: { readonly name: string; readonly bytes: number; idleTicks: number } | undefined;
+  #largest: { readonly entry: Entry; readonly bytes: number; idleTicks: number } | undefined;
 
   /** @param store the keyspace's store. */
   constructor(store: RecordStore, host: CacheHost) {
@@ -85,16 +90,18 @@ export class CollectionCache {
 
   /** The expiry cutoff with which the key was loaded; undefined if it is not cached. */
   cutoffOf(key: Buffer): number | undefined {
-    return this.#entries.get(keyName(key));
+    return this.#entries.get(keyName(key))?.cutoffMs;
   }
 
-  /** Whether the key is cached in this state. The sizes differ once a cached field has reached its own expiry. */
+  /** Whether the key is cached in this state, which counts as a use. */
   has({ key, visible }: KeyState): boolean {
-    return (
-      this.cutoffOf(key) === visible.cutoffMs &&
-      this.find(key)?.type === visible.type &&
-      this.sizeOf(key) === visible.size
-    );
+    const entry = this.#entries.get(keyName(key));
+    const cached = entry?.cutoffMs === visible.cutoffMs ? this.dataset.sizeOf(key) : undefined;
+    // The sizes differ once a cached field has reached its own expiry.
+    if (cached === undefined || cached.type !== visible.type || cached.size !== visible.size) return false;
+    entry!.isUsed = true;
+    if (this.#largest?.entry === entry) this.#largest!.idleTicks = 0;
+    return true;
   }
 
   /** Call this before loading a collection, while no other is in use. Two oversized ones may not fit together. */
@@ -102,37 +109,31 @@ export class CollectionCache {
     if (bytes > this.#cachedLimit) this.#dropIfOversized();
   }
 
-  /** Records that the key has all its fields that are visible at this expiry cutoff, so that `touch` keeps it. */
+  /** Records that the key has all its fields that are visible at this expiry cutoff, so that it may stay. */
   keep(key: Buffer, cutoffMs: number): void {
-    const name = keyName(key);
+    const entry = { name: keyName(key), cutoffMs, isUsed: false };
     const bytes = this.executor.keys.bytesOf(key);
-    if (bytes > (this.#largest?.bytes ?? 0)) this.#largest = { name, bytes, idleTicks: 0 };
-    this.#entries.set(name, cutoffMs);
+    if (bytes > (this.#largest?.bytes ?? 0)) this.#largest = { entry, bytes, idleTicks: 0 };
+    this.#entries.set(entry.name, entry);
     this.#entryBytes += ENTRY_BYTES + key.length;
-  }
-
-  /** Call after a command. Marks a fully loaded key as most recently used, and drops any other. */
-  touch(key: Buffer): void {
-    const name = keyName(key);
-    const cutoffMs = this.#entries.get(name);
-    if (cutoffMs === undefined || this.find(key) === undefined) return this.drop(key);
-    this.#entries.delete(name);
-    this.#entries.set(name, cutoffMs);
-    if (this.#largest?.name === name) this.#largest.idleTicks = 0;
-    this.#evict();
   }
 
   #dropIfOversized(): void {
     const largest = this.#largest;
-    assert(largest === undefined || this.#entries.has(largest.name), 'Cannot drop a collection: it is not cached');
-    if (largest !== undefined && largest.bytes > LARGEST_SHARE * this.#host.workingMemory.limits.totalBytes)
-      this.drop(Buffer.from(largest.name, 'latin1'));
+    if (largest === undefined || largest.bytes <= LARGEST_SHARE * this.#host.workingMemory.limits.totalBytes) return;
+    assert(this.#entries.has(largest.entry.name), 'Cannot drop a collection: it is not cached');
+    this.drop(Buffer.from(largest.entry.name, 'latin1'));
   }
 
-  #evict(): void {
+  /** Call this between commands. A collection that has been used since its last turn gets a second chance. */
+  evict(): void {
     if (this.#excessBytes <= 0) return;
-    for (const name of this.#entries.keys()) {
-      this.drop(Buffer.from(name, 'latin1'));
+    for (const entry of this.#entries.values()) {
+      if (entry.isUsed) {
+        entry.isUsed = false;
+        this.#entries.delete(entry.name);
+        this.#entries.set(entry.name, entry);
+      } else this.drop(Buffer.from(entry.name, 'latin1'));
       if (this.#excessBytes <= -EVICTION_BATCH_BYTES) return;
     }
   }
@@ -205,7 +206,7 @@ export class CollectionCache {
   drop(key: Buffer): void {
     const name = keyName(key);
     if (this.#entries.delete(name)) this.#entryBytes -= ENTRY_BYTES + key.length;
-    if (this.#largest?.name === name) this.#largest = undefined;
+    if (this.#largest?.entry.name === name) this.#largest = undefined;
     this.dataset.remove(key);
     // The next collection may be loaded before `compact` runs, and reuses these pages.
     this.dataset.collections.pages.freeReleased(Number.POSITIVE_INFINITY);
@@ -215,7 +216,7 @@ export class CollectionCache {
   compact(): void {
     if (this.#largest !== undefined && ++this.#largest.idleTicks > MAX_IDLE_TICKS) this.#dropIfOversized();
     // Replicated writes also make the cache grow.
-    this.#evict();
+    this.evict();
     this.dataset.compact();
     assert((this.#entries.size === 0) === (this.#entryBytes === 0), 'Cannot size the cache: it is miscounted');
     this.#reservation.resize(this.#bytes);

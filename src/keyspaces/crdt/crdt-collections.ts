@@ -5,6 +5,7 @@ import { asBuffer } from '../../lib/own-bytes.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import { SeededRandom } from '../../lib/seeded-random.ts';
 import { WorkingMemory } from '../../lib/working-memory.ts';
+import type { Digest } from '../../storage/merkle/contribution.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
 import { isCommutative, type Mutation } from '../../storage/operations/mutation.ts';
 import type { LiveValue } from '../../storage/operations/outcome.ts';
@@ -122,6 +123,12 @@ export class CrdtCollections implements FieldListener {
     return this.has(slot, key) ? this.records.index!.statsOf(key)!.fields : 0;
   }
 
+  /** The digest of the key's live records; undefined if it has none. */
+  digestOf(key: Uint8Array): Digest | undefined {
+    const stats = this.records.index?.statsOf(key);
+    return stats === undefined || stats.fields + stats.expiries === 0 ? undefined : stats.digest;
+  }
+
   stateOf(bytes: Uint8Array, nowMs: number): KeyState {
     const key = asBuffer(bytes);
     const stats = this.records.index?.statsOf(key);
@@ -143,16 +150,15 @@ export class CrdtCollections implements FieldListener {
   #encodingOf(state: KeyState): string | undefined {
     const { cache, records } = this;
     const { key, visible } = state;
-    if (!cache.has(state)) {
-      const fields = records.someOf(key, MAX_COMPACT_FIELDS + 1, field => records.isVisible(field, visible));
-      cache.drop(key);
-      cache.put(
-        key,
-        fields.map(field => ({ ...field, value: field.value.subarray(0, LARGE_VALUE_BYTES) })),
-      );
-    }
+    if (cache.has(state)) return cache.find(key)!.encoding;
+    const fields = records.someOf(key, MAX_COMPACT_FIELDS + 1, field => records.isVisible(field, visible));
+    cache.drop(key);
+    cache.put(
+      key,
+      fields.map(field => ({ ...field, value: field.value.subarray(0, LARGE_VALUE_BYTES) })),
+    );
     const { encoding } = cache.find(key)!;
-    cache.touch(key);
+    cache.drop(key);
     return encoding;
   }
 

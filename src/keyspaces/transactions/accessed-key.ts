@@ -39,6 +39,8 @@ export class AccessedKey {
   mayBeOverwritten = false;
   readonly #collections: CrdtCollections;
   #part: Part | undefined;
+  /** Whether the cache has an entry for the whole collection. */
+  #isKept: boolean;
 
   /** Puts a string into the cache. Of a collection that is not cached, `loadFields` must follow. */
   constructor(store: RecordStore, collections: CrdtCollections, state: KeyState, wallMs: number) {
@@ -53,13 +55,14 @@ export class AccessedKey {
     this.expiryAtMs = isString ? store.records.expiryAtMs(ref) : visible.type ? pendingExpiryOf(stats!, nowMs) : NEVER;
     const isCollection = !isString && visible.type !== undefined;
     if (isCollection) collections.records.index!.countHit(key);
-    if (!isCollection || !cache.has(state)) {
+    this.#isKept = isCollection && cache.has(state);
+    if (!this.#isKept) {
       cache.drop(key);
       if (isCollection) this.#part = { known: new Set(), unloaded: visible.size, placeholder: undefined };
     }
     if (isString) {
       store.countHit(ref);
-      cache.putString(key, store.records.valueView(ref)!);
+      cache.dataset.shared.withoutDefaultTtl(() => cache.putString(key, store.records.valueView(ref)!));
     }
     if (this.#part === undefined) this.#loadExpiry();
   }
@@ -118,7 +121,8 @@ export class AccessedKey {
     } else this.#part = undefined;
     cache.put(key, fields);
     if (former === undefined) this.#loadExpiry();
-    if (this.#part === undefined) cache.keep(key, visible.cutoffMs);
+    this.#isKept = this.#part === undefined;
+    if (this.#isKept) cache.keep(key, visible.cutoffMs);
     return count;
   }
 
@@ -126,13 +130,12 @@ export class AccessedKey {
   release(isCurrent: boolean): void {
     const { cache } = this.#collections;
     const { key } = this.state;
-    const found = isCurrent && this.type !== 'string' ? cache.find(key) : undefined;
+    const found = isCurrent && (this.#isKept || this.type === undefined) ? cache.find(key) : undefined;
     if (found === undefined || found.type === 'string' || found.type !== (this.type ?? found.type))
       return cache.drop(key);
     // Between transactions, the cache has no expiry times.
     if (found.expiryAtMs !== NEVER) cache.dataset.expireAt(key, NEVER);
     if (this.type === undefined) cache.keep(key, this.state.visible.cutoffMs);
-    cache.touch(key);
   }
 }
 

@@ -59,8 +59,8 @@ export interface Run {
 
 /** The run in progress. */
 interface OpenRun extends Run {
-  /** That of the first key. */
-  slot: number | undefined;
+  /** The key that determines the slot. */
+  first: Buffer | undefined;
   readonly load: (key: Buffer) => AccessedKey;
   /** The `keyName` of each copy. */
   readonly copied: ReadonlySet<string> | undefined;
@@ -112,7 +112,7 @@ export class TransactionRunner implements ChangeListener {
       log: host.log,
       lua: host.lua,
       scriptCompiler: host.scriptCompiler,
-      checkSlots: (command, args) => (needsNoKeys(command) ? this.#run!.error : this.#prepare(command, args)),
+      checkSlots: (command, args) => (needsNoKeys(command) ? this.#run!.error : this.#prepare(command, args, true)),
       unsupported: error => void this.#abort(error),
       beginCall: (command, args) => {
         host.calledByScript(db, command, args);
@@ -120,6 +120,7 @@ export class TransactionRunner implements ChangeListener {
       },
       run: (command, args) => this.#start(command, command.isPureRead ? args : this.#copyOf(args)),
     });
+    this.#execution.beginBatch(NEWEST_VERSION);
     executor.keys.unsupported = error => void (this.#run && this.#abort(error));
     this.scripts = new Scripts(executor.keys, host.scripts, this.#execution);
     const context: Partial<Record<keyof ReplicaContext, unknown>> = {
@@ -152,7 +153,7 @@ export class TransactionRunner implements ChangeListener {
       edits: NO_EDITS,
       publications: [],
       error: undefined,
-      slot: keys[0] && slotOf(keys[0]),
+      first: keys[0],
       load,
       copied: copies && new Set(copies.map(({ key }) => keyName(key))),
       census,
@@ -234,7 +235,6 @@ export class TransactionRunner implements ChangeListener {
     dataset.shared.defaultTtlMs = this.#policy.ttlMs ?? 0;
     executor.memory.begin(workingLimits);
     executor.keys.beginRequest(true, this.#host.keyspaceEvents.hasCommandEvents ? this.#events : undefined);
-    this.#execution.beginBatch(NEWEST_VERSION);
     this.#execution.begin({ isLocal: false, isReplying: true, isOutOfMemory: false, scriptSteps: MAX_STEPS });
   }
 
@@ -246,7 +246,8 @@ export class TransactionRunner implements ChangeListener {
     executor.countsReply = true;
     executor.keys.endRequest();
     // Only strong keyspaces store their scripts.
-    this.#host.scripts.unsaved.clear();
+    const { unsaved } = this.#host.scripts;
+    if (unsaved.size > 0) unsaved.clear();
   }
 
   #runToEnd(args: readonly Buffer[]): void {
@@ -299,30 +300,48 @@ export class TransactionRunner implements ChangeListener {
     return args.map(argument => Buffer.from(argument));
   }
 
-  /** Loads what the command needs of its keys. @returns an error if it may not run. */
-  #prepare(command: RegisteredCommand, args: readonly Buffer[]): string | undefined {
+  /**
+   * Loads what the command needs of its keys.
+   *
+   * @param isOfScript whether the arguments are valid only during the call.
+   * @returns an error if it may not run.
+   */
+  #prepare(command: RegisteredCommand, args: readonly Buffer[], isOfScript = false): string | undefined {
     const run = this.#run!;
     const { dataset } = this.cache;
     if (command.inSlotTransaction === 'never')
       return this.#abort(needsStrong(command.fullName.replace('|', ' ').toUpperCase()));
     dataset.work.add(COST.command);
-    const named = command.isOnScripts ? [] : command.keyIndexes(args).map(index => args[index]!);
-    const keys = run.copied === undefined ? named : named.filter(key => !this.#isCopy(key));
-    run.slot ??= keys[0] && slotOf(keys[0]);
-    const error = errorInKeys(command, args) ?? (keys.every(key => slotOf(key) === run.slot) ? undefined : OTHER_SLOT);
+    const error = errorInKeys(command, args);
     if (error !== undefined) return this.#abort(error);
     this.#command = this.#size = undefined;
-    for (const key of keys)
-      if (!this.#exceedsLimits()) dataset.shared.withoutDefaultTtl(() => this.#load(key, { command, args }));
+    for (const index of command.isOnScripts ? [] : command.keyIndexes(args)) {
+      const key = args[index]!;
+      if (this.#isCopy(key) || this.#exceedsLimits()) continue;
+      const accessed = this.#access(key, isOfScript);
+      if (accessed === undefined) return this.#abort(OTHER_SLOT);
+      dataset.shared.withoutDefaultTtl(() => this.#load(accessed, { command, args }));
+    }
     return this.#exceedsLimits() ? run.error : undefined;
   }
 
-  #load(key: Buffer, call: Call & { readonly command: RegisteredCommand }): void {
+  /** Undefined for a key of another slot. */
+  #access(key: Buffer, isOfScript: boolean): AccessedKey | undefined {
+    const run = this.#run!;
+    const name = keyName(key);
+    let accessed = run.keys.get(name);
+    if (accessed !== undefined) return accessed;
+    const own = isOfScript ? Buffer.from(key) : key;
+    run.first ??= own;
+    if (own !== run.first && slotOf(own) !== slotOf(run.first)) return undefined;
+    accessed = run.load(own);
+    run.keys.set(name, accessed);
+    return accessed;
+  }
+
+  #load(accessed: AccessedKey, call: Call & { readonly command: RegisteredCommand }): void {
     const run = this.#run!;
     const { command } = call;
-    const name = keyName(key);
-    const accessed = run.keys.get(name) ?? run.load(Buffer.from(key));
-    run.keys.set(name, accessed);
     const type = accessed.incompleteType;
     if (type !== undefined) {
       // Other commands need only the key's type and expiry, except for those that describe its encoding.
@@ -334,7 +353,7 @@ export class TransactionRunner implements ChangeListener {
       run.startBytes = Math.min(run.startBytes, this.cache.dataset.bytes);
       this.cache.dataset.work.add(COST.record * accessed.loadFields(names));
     }
-    const found = this.cache.find(key);
+    const found = this.cache.find(accessed.state.key);
     if (isSizeQuery(call, found?.type)) this.#size = accessed.size;
     if (!command.isWrite) return this.#host.countReads(found ? 1 : 0, found ? 0 : 1);
     accessed.mayHaveChanged = true;

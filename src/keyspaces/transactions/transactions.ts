@@ -86,7 +86,7 @@ export class Transactions {
   runWithoutKeys(transaction: Transaction, sink: OutcomeSink): Buffer | undefined {
     const { clock, stamps } = this.#host;
     const run = this.#run(transaction, clock.wallMs(), commandTimeOf(clock, stamps));
-    for (const key of run.keys.values()) key.release(!key.mayHaveChanged);
+    this.#release(run, false);
     const [first] = run.keys.values();
     if (first !== undefined) return first.state.key;
     const isAwaited = transaction.census !== undefined;
@@ -191,9 +191,14 @@ export class Transactions {
     }
     if (rules.hasPeers && bytes > 0)
       run.error ??= memoryErrorOf(bytes, 0, this.#host.workingMemory.limits, LEADERLESS_BYTE_COPIES);
-    for (const [name, key] of run.keys)
-      key.release(!key.mayHaveChanged || (run.error === undefined && !run.edits.get(name)?.isReplaced));
+    this.#release(run, run.error === undefined);
     return run.error === undefined ? changes : [];
+  }
+
+  /** @param isStored whether the records will have the run's changes. */
+  #release({ keys, edits }: Run, isStored: boolean): void {
+    for (const [name, key] of keys) key.release(!key.mayHaveChanged || (isStored && !edits.get(name)?.isReplaced));
+    this.#replica.collections.cache.evict();
   }
 
   #effectOf(

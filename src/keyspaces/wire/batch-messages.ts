@@ -1,16 +1,22 @@
 import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
+import type { Digest } from '../../storage/merkle/contribution.ts';
 import type { KnownVersion } from '../../storage/records/versions.ts';
 import { readNatural } from './checked-reads.ts';
 import { type Encoded, endMessage, MessageType } from './message-type.ts';
 import type { RecordCodec } from './record-codec.ts';
+
+/** The version of a string, or the digest of the fields of a key that has no record of its own. */
+export type ReadVersion =
+  | { readonly key: Buffer; readonly version: KnownVersion; readonly fields?: undefined }
+  | { readonly key: Buffer; readonly version: undefined; readonly fields: Digest };
 
 /** Coordinator to replica: a request to confirm that it holds exactly these versions. */
 export interface BatchedRead {
   readonly id: number;
   readonly epoch: number;
   readonly db: number;
-  readonly keys: readonly { readonly key: Buffer; readonly version: KnownVersion }[];
+  readonly keys: readonly ReadVersion[];
 }
 
 /** Replica to coordinator: confirms all versions except those at the indexes in `others`, which ascend. */
@@ -41,9 +47,10 @@ export class BatchedReadWriter {
   }
 
   /** @param version without the mark of a counter, which not every node can read. */
-  add(key: Uint8Array, version: KnownVersion): void {
+  add(key: Uint8Array, version: KnownVersion | undefined, fields?: Digest): void {
     this.#out.bytes(key);
     this.#records.writeDots(this.#out, version);
+    if (fields !== undefined) for (const word of fields) this.#out.u32(word);
   }
 
   end(): Encoded {
@@ -64,9 +71,12 @@ export class BatchMessages {
     const id = readNatural(input, 'an operation number');
     const epoch = input.u32();
     const db = input.u8();
-    const keys: { readonly key: Buffer; readonly version: KnownVersion }[] = [];
-    do keys.push({ key: input.bytes(), version: this.records.readVersion(input) });
-    while (input.remaining > 0);
+    const keys: ReadVersion[] = [];
+    do {
+      const key = input.bytes();
+      const version = this.records.readDots(input);
+      keys.push(version === undefined ? { key, version, fields: [input.u32(), input.u32()] } : { key, version });
+    } while (input.remaining > 0);
     return { id, epoch, db, keys };
   }
 

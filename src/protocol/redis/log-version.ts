@@ -83,6 +83,7 @@ export const SINCE = {
   // After Coterie 0.8.0
   firstOwnerByDefault: 8, // Of eventual keyspaces. Nodes of 0.8.0 default to `coordinator: any`.
   forwardedRuns: 8, // A forward has its sender's clock, and may have several operations, with deadlines.
+  batchedCollections: 8, // A batched read can confirm the digest of a collection.
   lineages: 8, // Nodes exchange the `Lineage` of their stores.
   followUps: 8, // A slot transaction can carry copies of keys or a `Census`, and SCRIPT LOAD and FLUSH reach all nodes.
   partialErrors: 8, // A request that has changed data fails with `PARTIAL`, not `OOM` or `MISCONF`.

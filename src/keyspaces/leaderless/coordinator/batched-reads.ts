@@ -3,6 +3,8 @@ import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { ReadOperation } from '../../../commands/core/key-operation.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
+import type { Digest } from '../../../storage/merkle/contribution.ts';
 import type { OutcomeSink } from '../../../storage/operations/outcome.ts';
 import { StoredValue } from '../../../storage/operations/stored-value.ts';
 import { MAX_EXPECTED, NO_RECORD, type RecordRef, type RecordStore } from '../../../storage/record-store.ts';
@@ -13,6 +15,7 @@ import { type BatchedReadReply, BatchedReadWriter } from '../../wire/batch-messa
 import { MessageType } from '../../wire/message-type.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
+import type { KeyRead } from './pending-read.ts';
 import { isPreferredReplica, isReady } from './replica-selection.ts';
 
 /** The limits on reads and, approximately, bytes per message. They keep it short enough to overtake large values. */
@@ -108,6 +111,26 @@ export class BatchedReads {
     return true;
   }
 
+  /**
+   * Like `add`, for a collection. The peer confirms the digest of its fields.
+   *
+   * @param done is called once. Unless the read is confirmed, it must be run again.
+   */
+  addCollection(keyspace: Keyspace, { slot, key, need, session }: KeyRead, done: TentativeReads['settle']): boolean {
+    const mayBatch = session === undefined && this.#context.clusterVersion() >= SINCE.batchedCollections;
+    const next = mayBatch ? this.#messageFor(keyspace, slot, need) : undefined;
+    const { store, collections } = keyspace;
+    const fields = next && store.seek(key).ref === NO_RECORD ? collections.digestOf(key) : undefined;
+    if (next === undefined || fields === undefined) return false;
+    const settle = (isConfirmed: boolean, startedMs: number): void => {
+      const isCurrent = isConfirmed && store.seek(key).ref === NO_RECORD;
+      if (isCurrent) keyspace.reads.record(slot);
+      done(isCurrent, startedMs);
+    };
+    this.#append(next, keyspace, key, undefined, { settle }, fields);
+    return true;
+  }
+
   /** The message that can take a read of the slot; undefined if such a read cannot be batched. */
   #messageFor(keyspace: Keyspace, slot: number, need: ReplicaCount): NextMessage | undefined {
     const { placement, policy, durability } = keyspace;
@@ -137,14 +160,21 @@ export class BatchedReads {
     return ref !== NO_RECORD && records.isLive(ref, records.hasExpiry(ref) ? this.#context.clock.wallMs() : 0);
   }
 
-  #append(next: NextMessage, keyspace: Keyspace, key: Uint8Array, version: KnownVersion, read: BatchEntry): void {
+  #append(
+    next: NextMessage,
+    keyspace: Keyspace,
+    key: Uint8Array,
+    version: KnownVersion | undefined,
+    read: BatchEntry,
+    fields?: Digest,
+  ): void {
     const { peer, writer } = next;
     if (next.batch === undefined) {
       next.batch = { peer, keyspace, startedMs: this.#context.clock.monotonicMs(), reads: [] };
       next.id = this.#pending.add(next.batch);
       writer.begin(next.id, this.#context.epoch, keyspace.db);
     }
-    writer.add(key, version);
+    writer.add(key, version, fields);
     next.batch.reads.push(read);
     this.#size++;
     this.#context.counters.quorumReads++;

@@ -8,7 +8,7 @@ import { forEachLimit } from '../../../lib/for-each-limit.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
 import { isSameDigest } from '../../crdt/field-buckets.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
-import { type OtherFields, summaryOf } from './field-comparisons.ts';
+import type { OtherFields } from './field-comparisons.ts';
 import { type KeyRead, MOVED, type PendingRead, type ReadContinuation, type ReadResult } from './pending-read.ts';
 import type { ReadPurpose } from './read-quorum.ts';
 import { witnessesOf } from './session-guarantees.ts';
@@ -17,11 +17,11 @@ import { witnessesOf } from './session-guarantees.ts';
 const MAX_FIELD_READS = 1_000;
 
 /** Records an owner whose fields match the local ones neither now nor at the start of the read. */
-export function recordDifferingFields(context: ReplicationContext, read: PendingRead, answer: OtherFields): void {
-  const { keyspace, slot, key } = read.here;
+export function recordDifferingFields(read: PendingRead, answer: OtherFields): void {
+  const { keyspace, key } = read.here;
   const digest = answer.summary?.digest;
   if (isSameDigest(digest, read.knownFields)) return;
-  if (isSameDigest(digest, summaryOf(context, keyspace, slot, key)?.digest)) return;
+  if (isSameDigest(digest, keyspace.collections.digestOf(key))) return;
   read.otherFields = [...read.otherFields.filter(({ peer }) => peer !== answer.peer), answer];
 }
 

@@ -21,7 +21,7 @@ import type { ReplicaReadReply } from '../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { applyForReader, type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/replication-context.ts';
 import { BatchedReads, type ClientRead } from './batched-reads.ts';
-import { FieldComparisons, type OtherFields, summaryOf } from './field-comparisons.ts';
+import { FieldComparisons, type OtherFields } from './field-comparisons.ts';
 import { readFields, recordDifferingFields, sessionOfFields } from './field-reads.ts';
 import type { FirstOwners } from './first-owners.ts';
 import {
@@ -133,6 +133,16 @@ export class ReadCoordinator {
     return this.#found.at(store, ref);
   }
 
+  /** Like `read`, for a command that only reads a collection. A writer would often find its digest outdated. */
+  readCollection(keyspace: Keyspace, request: KeyRead, done: ReadContinuation): void {
+    const settle = (isConfirmed: boolean, startedMs: number): void => {
+      if (isConfirmed) done(FOUND);
+      else if (keyspace.placement.ownsSlot(request.slot)) this.read(keyspace, request, 'value', done, startedMs);
+      else done(MOVED);
+    };
+    if (!this.batched.addCollection(keyspace, request, settle)) this.read(keyspace, request, 'value', done);
+  }
+
   /** Merges the newest version that R replicas hold into the local store. This node must own the slot. */
   read(keyspace: Keyspace, request: KeyRead, purpose: ReadPurpose, done: ReadContinuation, sinceMs?: number): void {
     const { clock, limits, counters } = this.#context;
@@ -147,7 +157,7 @@ export class ReadCoordinator {
       startedMs,
       here,
       known: here.isPrematurelyExpired ? undefined : here.version,
-      knownFields: summaryOf(this.#context, keyspace, here.slot, here.key)?.digest,
+      knownFields: keyspace.collections.digestOf(here.key),
       quorum,
       otherFields: NO_OTHERS,
       lastSentMs: 0,
@@ -194,7 +204,7 @@ export class ReadCoordinator {
       }
       applyForReader(this.#context, from, keyspace, slot, key, reply.record);
     }
-    recordDifferingFields(this.#context, read, { peer: from, summary: reply.fields });
+    recordDifferingFields(read, { peer: from, summary: reply.fields });
     const held = reply.status === 'same' ? read.known : reply.record && versionOf(reply.record);
     read.quorum.add(owner, reply.rebuilding ? 'rebuilding' : 'complete', held);
     this.#advance(read, reply.id);

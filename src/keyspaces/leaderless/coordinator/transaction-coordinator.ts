@@ -1,9 +1,7 @@
 import {
   argumentCountOf,
   hasOneKey,
-  isWrite,
   type KeyOperation,
-  needsFirstOwner,
   needsNoReplica,
   type SlotTransaction,
   type WriteOperation,
@@ -105,10 +103,11 @@ export class TransactionCoordinator {
         this.#queue(pending);
       else if (!this.hasMoved(keyspace, operation, sink)) sink.complete(failureOf(result));
     };
-    const { slot, key, readNeed: need, session } = operation;
-    if (operation.kind === 'write') this.#readMutated(keyspace, operation, sink, done);
-    else if (operation.call === undefined) this.#readAll(keyspace, operation, first, done);
-    else this.#read(keyspace, operation, { slot, key, need, session, fields: operation.call }, 'value', done);
+    if (operation.kind === 'write') return this.#readMutated(keyspace, operation, sink, done);
+    if (operation.call === undefined) return this.#readAll(keyspace, operation, first, done);
+    const { slot, key, readNeed: need, session, call: fields } = operation;
+    if (operation.isWrite) this.#read(keyspace, { slot, key, need, session, fields }, 'value', done);
+    else this.#parts.reads.readCollection(keyspace, { slot, key, need, session, fields }, done);
   }
 
   /** Whether the write is a plain `SET` that need not read first. */
@@ -152,7 +151,7 @@ export class TransactionCoordinator {
     // The read is slow too if a replica lacks many of the fields.
     if (fields === 'all') sink.extendDeadline?.(forwardedFieldsMs(keyspace.collections.fieldCount(slot, key)));
     const purpose = mutation.kind === 'delete' ? 'removal' : 'value';
-    this.#read(keyspace, operation, { slot, key, need, session, fields }, purpose, done);
+    this.#read(keyspace, { slot, key, need, session, fields }, purpose, done);
   }
 
   /** `EXPIRE` deletes the fields too if its time has passed when the read completes. */
@@ -176,7 +175,7 @@ export class TransactionCoordinator {
       const level = isOverwritten
         ? { need }
         : { need: readNeed, session: session && { ...session, minimum: minimums?.[i] } };
-      this.#read(keyspace, operation, { slot, key, fields: 'all', ...level }, purpose, result => {
+      this.#read(keyspace, { slot, key, fields: 'all', ...level }, purpose, result => {
         if (result.status !== 'found') failure ??= result;
         next();
       });
@@ -185,16 +184,9 @@ export class TransactionCoordinator {
   }
 
   /** While this node may lack acknowledged writes, a read that precedes a decision waits for the other owners. */
-  #read(
-    keyspace: Keyspace,
-    operation: KeyOperation,
-    read: KeyRead,
-    purpose: ReadPurpose,
-    done: ReadContinuation,
-  ): void {
+  #read(keyspace: Keyspace, read: KeyRead, purpose: ReadPurpose, done: ReadContinuation): void {
     const { catchUp, reads } = this.#parts;
-    const mayWait = (isWrite(operation) || needsFirstOwner(operation)) && !readsQuorum(keyspace, read.need);
-    const owners = mayWait ? catchUp.ownersToRead(keyspace, read.slot) : 'none';
+    const owners = readsQuorum(keyspace, read.need) ? 'none' : catchUp.ownersToRead(keyspace, read.slot);
     const isWidened = owners === 'all' && read.need === 'local-one';
     reads.read(keyspace, isWidened ? { ...read, need: 'one' } : read, owners === 'none' ? purpose : 'newest', done);
   }

@@ -12,7 +12,8 @@ import {
   stampOf,
   storedVersionOf,
 } from '../../../storage/records/versions.ts';
-import type { BatchedRead } from '../../wire/batch-messages.ts';
+import { isSameDigest } from '../../crdt/field-buckets.ts';
+import type { BatchedRead, ReadVersion } from '../../wire/batch-messages.ts';
 import {
   BaseMissing,
   Hinted,
@@ -117,9 +118,9 @@ export class Replica {
     for (let index = 0; index < keys.length; index++) {
       if (index % MAX_EXPECTED === 0)
         prefetcher?.lookAhead(keys.slice(index, index + MAX_EXPECTED).map(each => each.key));
-      const { key, version } = keys[index]!;
-      const slot = prefetcher?.slotOf(key) ?? slotOf(key);
-      if (keyspace !== undefined && this.#holds(keyspace, slot, key, version, epoch)) keyspace.reads.record(slot);
+      const read = keys[index]!;
+      const slot = prefetcher?.slotOf(read.key) ?? slotOf(read.key);
+      if (keyspace !== undefined && this.#holds(keyspace, slot, read, epoch)) keyspace.reads.record(slot);
       else others.push(index);
     }
     const { batchMessages, send } = this.#context;
@@ -128,9 +129,10 @@ export class Replica {
     else keyspace.durability.whenMayAcknowledge(reply);
   }
 
-  #holds(keyspace: Keyspace, slot: number, key: Buffer, version: KnownVersion, epoch: number): boolean {
+  #holds(keyspace: Keyspace, slot: number, { key, version, fields }: ReadVersion, epoch: number): boolean {
     if (!keyspace.acceptsReads(slot, epoch) || keyspace.rebuild.isPending(slot)) return false;
-    const { store } = keyspace;
+    const { store, collections } = keyspace;
+    if (fields !== undefined && !isSameDigest(fields, collections.digestOf(key))) return false;
     return isSameVersion(version, storedVersionOf(store, store.find(slot, store.hashOf(key), key)));
   }
 
