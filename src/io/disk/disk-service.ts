@@ -35,7 +35,7 @@ export class DiskService {
   /** Opens the store, and sends `opened` or `failed`. */
   static start(path: string, port: ServicePort): void {
     const failure = attempt(`open ${path}`, () => new DiskService(path, port));
-    if (failure !== undefined) port.postMessage({ kind: 'failed', failure });
+    if (failure !== undefined) port.postMessage({ kind: 'failed', failure }, []);
   }
 
   private constructor(path: string, port: ServicePort) {

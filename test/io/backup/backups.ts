@@ -185,7 +185,7 @@ export function flipIn(path: string, text: string, which: 'first' | 'last' = 'fi
   const names = readdirSync(path).sort();
   for (const name of which === 'first' ? names : names.reverse()) {
     const bytes = readFileSync(join(path, name));
-    const at = which === 'first' ? bytes.indexOf(text, 0, 'latin1') : bytes.lastIndexOf(text, 0, 'latin1');
+    const at = which === 'first' ? bytes.indexOf(text, 0, 'latin1') : bytes.lastIndexOf(text, -1, 'latin1');
     if (at < 0) continue;
     bytes[at]! ^= 1;
     writeFileSync(join(path, name), bytes);
