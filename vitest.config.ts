@@ -19,7 +19,7 @@ const SHARING = { isolate: false, restoreMocks: true } as const;
  */
 const FEWER_COLLECTIONS = [
   // V8 adds and removes such flags freely, and Node.js exits at one that it does not know.
-  ...(process.versions.node.startsWith('24.') ? ['--external-memory-accounted-in-global-limit'] : []),
+  ...(process.versions.node.startsWith('26.') ? ['--external-memory-accounted-in-global-limit'] : []),
   '--initial-old-space-size=512',
   '--min-semi-space-size=32',
 ];

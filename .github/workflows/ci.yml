@@ -18,7 +18,7 @@ jobs:
     timeout-minutes: 120
     # The scripts install Debian's packages as root. Some tests mount file systems and create namespaces.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --init --privileged --shm-size 8g
     steps:
       - uses: actions/checkout@v7

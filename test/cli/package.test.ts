@@ -35,10 +35,10 @@ it('The image has the license and the notices', () => {
 
 it.each([
   ['12.22.9', false],
-  ['20.20.2', false],
-  ['22.17.1', false],
-  ['22.18.0', true],
-  ['24.0.0', true],
+  ['24.21.0', false],
+  ['25.9.0', false],
+  ['26.0.0', true],
+  ['27.0.0', true],
 ])('Node.js %s is new enough: %s', (version, isEnough) => {
   expect(whyNodeIsTooOld(version) === undefined).toBe(isEnough);
 });

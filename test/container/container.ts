@@ -24,7 +24,7 @@ export class Container implements SmallNode {
     this.#id = docker(
       ...'create --memory 512m --memory-swap 512m --network host --volume /data --volume'.split(' '),
       `${pathOf('.')}:/app:ro`,
-      ...['node:24-bookworm-slim', 'node', `/app/${folder}/main.js`, ...args, '--port', String(port)],
+      ...['node:26-bookworm-slim', 'node', `/app/${folder}/main.js`, ...args, '--port', String(port)],
     );
     existing.add(this);
   }

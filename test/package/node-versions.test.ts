@@ -1,9 +1,8 @@
 import { spawnSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };
-import { whyNodeIsTooOld } from '../../src/io/package-version.ts';
 import { run, temporaryDir } from '../cli/server-process.ts';
 import { freePortRange } from '../support/free-ports.ts';
 import { pathOf } from '../support/read-file.ts';
@@ -14,15 +13,21 @@ import { expectInstalled, runIn } from './installation.ts';
 /** The oldest and the newest supported Node.js. Both are exact, so that a commit passes or fails for good. */
 const VERSIONS = [`${manifest.engines.node.replace('>=', '')}.0`, '26.15.1'];
 
+/** The oldest Node.js that can run the version check, and the long-term release before the supported one. */
+const UNSUPPORTED = ['12.22.12', '24.21.0'];
+
 /** Outside the checkout, as a user's is. */
 const folder = temporaryDirectory();
 const installed = join(folder, 'node_modules/coterie');
+const binaryOf = (version: string): string => join(folder, `node_modules/node-${version}/bin/node`);
 
 beforeAll(() => {
   // This packs what `npm ci` or `npm run build` has built.
   runIn(pathOf(''), 'npm', 'pack', '--silent', '--ignore-scripts', '--pack-destination', folder);
   // The packages from which the package `node` takes its binary.
-  const binaries = VERSIONS.map(version => `node-${version}@npm:node-linux-${process.arch}@${version}`);
+  const binaries = [...VERSIONS, ...UNSUPPORTED].map(
+    version => `node-${version}@npm:node-linux-${process.arch}@${version}`,
+  );
   const options = ['--prefix', folder, '--loglevel', 'error', '--no-audit', '--no-bin-links'];
   runIn(folder, 'npm', 'install', ...options, `./coterie-${manifest.version}.tgz`, ...binaries);
 });
@@ -30,7 +35,7 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true }));
 
 describe.each(VERSIONS)('The installed package on Node.js %s', version => {
-  const node = join(folder, `node_modules/node-${version}/bin/node`);
+  const node = binaryOf(version);
 
   async function startServer(dir: string, port: number): Promise<Subprocess> {
     const args = ['--bind', '127.0.0.1', '--dir', dir, '--port', String(port)];
@@ -61,22 +66,10 @@ describe.each(VERSIONS)('The installed package on Node.js %s', version => {
   });
 });
 
-it('The commands refuse an older Node.js with one line', ({ skip }) => {
-  const oldNode = olderNode() ?? skip('needs an unsupported Node.js on the PATH');
+it.each(UNSUPPORTED)('The commands refuse Node.js %s with one line', version => {
   for (const program of Object.values(manifest.bin)) {
-    const { status, stderr } = spawnSync(oldNode, [join(installed, program), 'start'], { encoding: 'utf8' });
+    const { status, stderr } = spawnSync(binaryOf(version), [join(installed, program), 'start'], { encoding: 'utf8' });
     expect(status).toBe(1);
-    expect(stderr).toMatch(/^coterie: needs Node\.js 22\.18 or later, and this is .*\n$/);
+    expect(stderr).toBe(`coterie: needs Node.js 26.0 or later, and this is ${version}\n`);
   }
 });
-
-/** A Node.js of this machine that is too old, if there is one. */
-function olderNode(): string | undefined {
-  const folders = process.env['PATH']!.split(delimiter).filter(folder => !folder.includes('node_modules'));
-  return folders
-    .map(folder => join(folder, 'node'))
-    .find(node => {
-      const { stdout } = spawnSync(node, ['-p', 'process.versions.node'], { encoding: 'utf8' });
-      return stdout && whyNodeIsTooOld(stdout.trim()) !== undefined;
-    });
-}
