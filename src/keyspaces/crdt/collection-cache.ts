@@ -93,9 +93,9 @@ export class CollectionCache {
     return this.#entries.get(keyName(key))?.cutoffMs;
   }
 
-  /** Whether the key is cached in this state, which counts as a use. */
-  has({ key, visible }: KeyState): boolean {
-    const entry = this.#entries.get(keyName(key));
+  /** Whether the key is cached in this state, which counts as a use. @param name its `keyName`. */
+  has({ key, visible }: KeyState, name = keyName(key)): boolean {
+    const entry = this.#entries.get(name);
     const cached = entry?.cutoffMs === visible.cutoffMs ? this.dataset.sizeOf(key) : undefined;
     // The sizes differ once a cached field has reached its own expiry.
     if (cached === undefined || cached.type !== visible.type || cached.size !== visible.size) return false;

@@ -43,7 +43,7 @@ export class AccessedKey {
   #isKept: boolean;
 
   /** Puts a string into the cache. Of a collection that is not cached, `loadFields` must follow. */
-  constructor(store: RecordStore, collections: CrdtCollections, state: KeyState, wallMs: number) {
+  constructor(store: RecordStore, collections: CrdtCollections, state: KeyState, name: string, wallMs: number) {
     const { cache } = collections;
     const { key, nowMs, stats, visible } = state;
     const { ref } = store.seek(key);
@@ -55,7 +55,7 @@ export class AccessedKey {
     this.expiryAtMs = isString ? store.records.expiryAtMs(ref) : visible.type ? pendingExpiryOf(stats!, nowMs) : NEVER;
     const isCollection = !isString && visible.type !== undefined;
     if (isCollection) collections.records.index!.countHit(key);
-    this.#isKept = isCollection && cache.has(state);
+    this.#isKept = isCollection && cache.has(state, name);
     if (!this.#isKept) {
       cache.drop(key);
       if (isCollection) this.#part = { known: new Set(), unloaded: visible.size, placeholder: undefined };

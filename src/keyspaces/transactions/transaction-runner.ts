@@ -61,7 +61,7 @@ export interface Run {
 interface OpenRun extends Run {
   /** The key that determines the slot. */
   first: Buffer | undefined;
-  readonly load: (key: Buffer) => AccessedKey;
+  readonly load: (key: Buffer, name: string) => AccessedKey;
   /** The `keyName` of each copy. */
   readonly copied: ReadonlySet<string> | undefined;
   readonly census: Census | undefined;
@@ -334,7 +334,7 @@ export class TransactionRunner implements ChangeListener {
     const own = isOfScript ? Buffer.from(key) : key;
     run.first ??= own;
     if (own !== run.first && slotOf(own) !== slotOf(run.first)) return undefined;
-    accessed = run.load(own);
+    accessed = run.load(own, name);
     run.keys.set(name, accessed);
     return accessed;
   }

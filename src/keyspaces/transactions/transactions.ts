@@ -165,8 +165,8 @@ export class Transactions {
 
   #run(transaction: Transaction, wallMs: number, { nowMs }: CommandTime, call?: Call): Run {
     const { store, collections } = this.#replica;
-    const load = (key: Buffer): AccessedKey =>
-      new AccessedKey(store, collections, collections.stateOf(key, nowMs), wallMs);
+    const load = (key: Buffer, name: string): AccessedKey =>
+      new AccessedKey(store, collections, collections.stateOf(key, nowMs), name, wallMs);
     // A command on a collection needs no pacing. The TTLs of its fields begin by the clock that ends them.
     if (call !== undefined) return this.#runnerNow().run(transaction, nowMs, load);
     return this.pacer.charging(() => this.#runnerNow().run(transaction, wallMs, load));
