@@ -34,12 +34,12 @@ export type Outcome =
   | ({ readonly status: 'read'; readonly found: LiveValue | undefined } & OfSession)
   /** `applied`: the condition held. `before`: the previous live value, if the operation had to read it. */
   | ({ readonly status: 'written'; readonly applied: boolean; readonly before: LiveValue | undefined } & OfSession)
-  /** For a call: the encoded reply, which may be an error, and the key's previous expiry. */
+  /** For a transaction: the encoded reply, which may be an error, and the first key's previous expiry. */
   | ({
       readonly status: 'replied';
       readonly reply: Buffer;
       readonly expiryAtMs: number;
-      /** For a transaction: the keys that it has accessed besides the first. */
+      /** The keys that it has accessed besides the first. */
       readonly otherKeys?: readonly AccessedKey[];
     } & OfSession)
   /** Too few replicas responded. A write may still take effect later. */

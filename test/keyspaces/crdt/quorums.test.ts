@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { CollectionStats } from '../../../src/keyspaces/crdt/collection-stats.ts';
 import { FieldBuckets } from '../../../src/keyspaces/crdt/field-buckets.ts';
+import { BatchedReads } from '../../../src/keyspaces/leaderless/coordinator/batched-reads.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import type { Client } from '../../node/linked-nodes.ts';
 import { SLOW } from '../../support/long.ts';
@@ -107,5 +108,47 @@ describe('a planted bug is detected in these replies', () => {
   it('a bucket that differs and is treated as equal', () => {
     plant(FieldBuckets.prototype, 'differingFrom', { value: () => ({ buckets: [], fields: [] }) });
     expect(replyAfterMissedWrites('HKEYS h')).toBe('a gone');
+  });
+});
+
+describe('quorum reads of collections in one event-loop iteration', () => {
+  it('are one message to one replica, with one response', () => {
+    const nodes = new CrdtNodes();
+    const keys = Array.from({ length: 20 }, (_, i) => `h${i}`);
+    const client = nodes.client('n1', 'SELECT 1', ...keys.map(key => `HSET ${key} f ${key}`));
+    nodes.advance(200);
+    const types: number[] = [];
+    nodes.lost = ({ bytes }) => bytes[0] !== MessageType.control && types.push(bytes[0]!) < 0;
+    nodes.defersSoon = true;
+    expect(plain(client.pipeline(keys.map(key => `HGET ${key} f`)))).toBe(keys.join(' '));
+    expect(types).toEqual([MessageType.batchedRead, MessageType.batchedReadReply]);
+  });
+
+  /** n3 has the hash, and has missed the last command. The replicas that it asks respond. */
+  function replyAfter(line: string): string {
+    const nodes = new CrdtNodes();
+    nodes.client('n1', 'SELECT 1', 'HSET h a 1');
+    nodes.advance(200);
+    nodes.lost = ({ to, bytes }) => to === 'n3' && bytes[0] !== MessageType.control;
+    nodes.client('n1', 'SELECT 1', line);
+    nodes.lost = ({ bytes }) => bytes[0] === MessageType.hint;
+    return plain(nodes.at('n3', 1).call('HGET h a'));
+  }
+
+  it.each([
+    ['HSET h a 2', '2'],
+    ['DEL h', '$-1'],
+    ['SET h text', '-WRONGTYPE Operation against a key holding the wrong kind of value'],
+  ])('see a missed %s', (line, reply) => {
+    expect(replyAfter(line)).toBe(reply);
+  });
+
+  it('miss a write with a planted bug that confirms any digest', () => {
+    const { onReply } = BatchedReads.prototype;
+    const trusting: typeof onReply = function (this: BatchedReads, from, { id }) {
+      onReply.call(this, from, { id, others: [] });
+    };
+    plant(BatchedReads.prototype, 'onReply', { value: trusting });
+    expect(replyAfter('HSET h a 2')).toBe('1');
   });
 });

@@ -151,17 +151,22 @@ describe('the coordinator of a forwarded command', () => {
 });
 
 describe('a large collection that is not cached', () => {
-  it.each(['HGET h f7', 'HSET h f7 v', 'HDEL h f7 none', 'HINCRBY h n 1', 'HLEN h', 'SADD h x', 'GET h'])(
-    'is not loaded for %s',
-    SLOW,
-    line => {
-      const nodes = new CrdtNodes();
-      nodes.client('n1', `HSET h ${pairs(FIELDS)}`);
-      const loads = countLoads();
-      nodes.client('n2', line);
-      expect(loads.fields).toBeLessThan(line === 'GET h' ? 520 : 5);
-    },
-  );
+  it.each([
+    'HGET h f7',
+    'HSET h f7 v',
+    'HDEL h f7 none',
+    'HINCRBY h n 1',
+    'HLEN h',
+    'SADD h x',
+    'GET h',
+    `EVAL "return redis.call('HLEN', KEYS[1])" 1 h`,
+  ])('is not loaded for %s', SLOW, line => {
+    const nodes = new CrdtNodes();
+    nodes.client('n1', `HSET h ${pairs(FIELDS)}`);
+    const loads = countLoads();
+    nodes.client('n2', line);
+    expect(loads.fields).toBeLessThan(line === 'GET h' ? 520 : 5);
+  });
 
   it('gives the same replies and events as a cached one', SLOW, () => {
     const random = new SeededRandom(1);
