@@ -1,0 +1,25 @@
+/** The bundler rewrites the code (decision 0038), so its output is compared with the sources. */
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { SLOW } from '../support/long.ts';
+import { CoterieProcess, coterie } from './coterie-process.ts';
+
+/** The reports of `coterie simulate --json`, without their wall-clock time. */
+function reportsIn(output: string): object[] {
+  const lines = output.trimEnd().split('\n');
+  return lines.map(line => ({ ...JSON.parse(line), wallMs: 0 }));
+}
+
+describe('The bundle', () => {
+  it.for([
+    ['the eventual, quorum and mirror keyspaces', '--keyspace 0,1,2 --faults disk --clients 8 --jobs 1'],
+    ['a strong keyspace', '--shards 2'],
+  ])('simulates %s exactly as the sources do', SLOW, async ([, flags]) => {
+    const args = ['simulate', ...flags!.split(' '), '--nodes', '3', '--minutes', '0.05', '--seeds', '2', '--json'];
+    const bundle = new CoterieProcess(args);
+    onTestFinished(() => bundle.kill());
+    const sources = await coterie(args);
+    expect([sources.status, (await bundle.ended).status], sources.stderr + bundle.stderr).toEqual([0, 0]);
+    expect(reportsIn(sources.stdout)).toHaveLength(2);
+    expect(reportsIn(bundle.stdout)).toEqual(reportsIn(sources.stdout));
+  });
+});
