@@ -27,8 +27,7 @@ export interface Variant {
 }
 
 /**
- * Starts a cluster with the sources of this checkout, as `npm start` does, and waits until every node sees all nodes
- * alive.
+ * Starts a cluster with the sources of this checkout, and waits until every node sees all nodes alive.
  *
  * @param nodeArgs for Node.js itself, for example for its profiler.
  * @param durability of the keyspaces. Unless it is `none`, each node has a temporary data directory.

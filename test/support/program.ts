@@ -1,7 +1,7 @@
-import { globSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { TestProject } from 'vitest/node';
+import { isStale } from '../../scripts/bundle/is-stale.ts';
 import { bundleProgram } from '../../scripts/bundle.ts';
 import { cleanEnvironment, Subprocess } from './subprocess.ts';
 
@@ -21,14 +21,9 @@ const PROGRAM = join(FOLDER, 'main.js');
 /** Bundles the sources as the build does, for the tests that start nodes. */
 export async function setup(project: TestProject): Promise<void> {
   project.provide('program', PROGRAM);
-  if (changedMs('{src/**/*,scripts/bundle}.ts') < changedMs(PROGRAM)) return;
+  if (!isStale(FOLDER)) return;
   await bundleProgram(FOLDER);
   await fillCompileCache(project.config.env['NODE_COMPILE_CACHE']!);
-}
-
-/** When the last of these files was changed, 0 where there is none. */
-function changedMs(pattern: string): number {
-  return Math.max(0, ...globSync(pattern).map(file => statSync(file).mtimeMs));
 }
 
 /** Otherwise the first nodes of all test workers would compile the same code. */
