@@ -1,5 +1,5 @@
 /**
- * Search on one node, through its socket. The vector cases need Python 3 and a C++ compiler for hnswlib. Their first
+ * Search on one node, through its socket. The vector cases need Python 3.14 and a C++ compiler for hnswlib. Their first
  * run downloads all-MiniLM-L6-v2 and embeds WordNet's definitions, into `~/.cache/coterie/search`.
  *
  *     npm run bench -- search

@@ -34,7 +34,14 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - run: scripts/install-packages.sh python3-venv default-jdk-headless maven
+      - name: Install Python and Java
+        run: |
+          micromamba create --yes --prefix /opt/tools --channel conda-forge "python=$(cat test/programs/.python-version)" openjdk=25
+          echo /opt/tools/bin >>"$GITHUB_PATH"
+      - name: Install Maven
+        run: |
+          curl --fail --silent --show-error https://archive.apache.org/dist/maven/maven-3/3.10.3/binaries/apache-maven-3.10.3-bin.tar.gz | tar -xz -C /opt
+          echo /opt/apache-maven-3.10.3/bin >>"$GITHUB_PATH"
       - run: .ci/run
 
   image:

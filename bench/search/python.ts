@@ -1,6 +1,6 @@
 /** The Python side of the search benchmark. Its packages and the embeddings are made once, in the user's cache. */
 import { execFileSync, spawn } from 'node:child_process';
-import { existsSync, mkdirSync, renameSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -12,7 +12,10 @@ export const MAX_VECTORS = 100_000;
 export const QUERIES = 1000;
 
 const CACHE = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'coterie', 'search');
-const PYTHON = join(CACHE, 'venv/bin/python');
+/** onnxruntime has no build for Python 3.15. */
+const PYTHON_VERSION = readFileSync(join(import.meta.dirname, '.python-version'), 'utf8').trim();
+const VENV = join(CACHE, `venv-${PYTHON_VERSION}`);
+const PYTHON = join(VENV, 'bin/python');
 const EMBEDDINGS = join(CACHE, 'embeddings.f32');
 
 const source = (name: string): string => join(import.meta.dirname, name);
@@ -21,7 +24,7 @@ const run = (program: string, ...args: string[]): void => void execFileSync(prog
 /** Installs and computes what is missing. @returns the file of embeddings, which ends with the queries. */
 export function prepareEmbeddings(): string {
   mkdirSync(CACHE, { recursive: true });
-  if (!existsSync(PYTHON)) run('python3', '-m', 'venv', join(CACHE, 'venv'));
+  if (!existsSync(PYTHON)) run(`python${PYTHON_VERSION}`, '-m', 'venv', VENV);
   run(PYTHON, '-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', '-r', source('requirements.txt'));
   if (existsSync(EMBEDDINGS)) return EMBEDDINGS;
   console.error(`Computing ${EMBEDDINGS}, which takes several minutes.`);

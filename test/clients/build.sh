@@ -9,6 +9,6 @@ done
 (cd go && go build -o target/client . && go build -o target/failover ./failover && go build -o target/resharding ./resharding)
 (cd go && go build -o target/view ./view)
 (cd java && mvn --quiet dependency:copy-dependencies -DoutputDirectory=target/dependency)
-(cd java && javac -proc:none -cp 'target/dependency/*' -d target/classes Failover.java Resharding.java View.java)
+(cd java && javac --release 25 -proc:none -cp 'target/dependency/*' -d target/classes Failover.java Resharding.java View.java)
 (cd python && python3 -m venv .venv && .venv/bin/pip install --quiet --disable-pip-version-check -r requirements.txt)
 (cd rust && cargo build --quiet)

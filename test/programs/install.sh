@@ -13,10 +13,11 @@ debian_packages() {
 }
 
 python_packages() {
-  cmp -s requirements.txt .venv/installed.txt && return
-  python3 -m venv .venv
+  cat .python-version requirements.txt | cmp -s - .venv/installed.txt && return
+  # langgraph-checkpoint-redis does not install on Python 3.15.
+  "python$(<.python-version)" -m venv --clear .venv
   .venv/bin/pip install --quiet --disable-pip-version-check --requirement requirements.txt
-  cp requirements.txt .venv/installed.txt
+  cat .python-version requirements.txt >.venv/installed.txt
 }
 
 node_packages() {
@@ -45,7 +46,7 @@ java_program() (
     mvn --quiet --batch-mode dependency:copy-dependencies -DoutputDirectory=target/dependency
     touch target/dependency
   fi
-  javac -J-XX:TieredStopAtLevel=1 -proc:none -cp 'target/dependency/*' -d target/classes "$2"
+  javac --release 25 -J-XX:TieredStopAtLevel=1 -proc:none -cp 'target/dependency/*' -d target/classes "$2"
 )
 
 parts=()
