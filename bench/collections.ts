@@ -7,7 +7,6 @@
  */
 import { sendRequests } from '../src/io/redis-client/resp-client.ts';
 import { MAX_FIELDS } from '../src/keyspaces/crdt/limits.ts';
-import { getOrCreate } from '../src/lib/get-or-create.ts';
 import { buildCheckout, buildCommit } from './compare/builds.ts';
 import { type Contestant, command } from './harness/contestant.ts';
 import { numberFlag, orRefuse, readFlags } from './harness/flags.ts';
@@ -126,7 +125,7 @@ for (const measure of cases)
           await cluster.rest();
         }
         for (const name of round === 0 ? [] : Object.keys(results[0]!))
-          getOrCreate(samples, name, () => DATABASES.map(() => []))[db]!.push(results.map(each => each[name]!));
+          samples.getOrInsertComputed(name, () => DATABASES.map(() => []))[db]!.push(results.map(each => each[name]!));
       } catch (error) {
         if (!(error instanceof ErrorReply)) throw error;
         failures.push(`database ${db}, round ${round}: ${error.message}`);

@@ -2,7 +2,6 @@ import { keywordIn } from '../commands/core/arguments.ts';
 import { MAX_PATTERN_BYTES } from '../commands/core/glob.ts';
 import { knownCommand } from '../commands/execution/command-lookup.ts';
 import { bytesOfName, type CensusQuery, MAX_CENSUS_BYTES } from '../commands/pubsub/census.ts';
-import { getOrCreate } from '../lib/get-or-create.ts';
 import type { Libraries } from '../scripting/functions/libraries.ts';
 import type { ScriptCache } from '../scripting/scripts/script-cache.ts';
 import type { Request } from './strong-request.ts';
@@ -83,7 +82,7 @@ function useOfCall(name: string, args: readonly Buffer[], sources: Sources): num
 function useOfStored(command: string, name: Buffer, { scripts, libraries }: Sources): number {
   const text = name.toString('latin1', 0, MAX_NAME_BYTES).toLowerCase();
   const source = command.startsWith('fcall') ? libraries?.findFunction(text)?.library.code : scripts.get(text)?.source;
-  return source === undefined ? PUBSUB : getOrCreate(uses, source, () => useOfSource(source));
+  return source === undefined ? PUBSUB : uses.getOrInsertComputed(source, () => useOfSource(source));
 }
 
 function useOfSource(source: Buffer): number {

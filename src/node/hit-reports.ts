@@ -3,7 +3,6 @@ import type { Peer } from '../cluster/peers/peer.ts';
 import type { Database } from '../keyspaces/database.ts';
 import type { HitCounters } from '../keyspaces/eviction/eviction.ts';
 import { evictionPolicyOf } from '../keyspaces/policy.ts';
-import { getOrCreate } from '../lib/get-or-create.ts';
 import { bytes, db, type Parsed, parserOf } from '../lib/message-schemas.ts';
 import { usesHits } from '../protocol/redis/eviction-policy.ts';
 import { HitLog } from '../storage/hit-log.ts';
@@ -77,7 +76,7 @@ function byEvictor(
   for (const position of positions) {
     for (const peer of counters.evictorsOf(slotAt(position))) {
       if (peer.isSelf || !peer.reachable) continue;
-      getOrCreate(lists, peer, () => []).push(position);
+      lists.getOrInsertComputed(peer, () => []).push(position);
     }
   }
   return lists;

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../lib/get-or-create.ts';
 import { PROPOSAL_WINDOW } from './proposals.ts';
 import type { ProposalRefusal } from './refusal.ts';
 
@@ -39,7 +38,7 @@ export class ForwardedCommands {
   }
 
   remember(origin: string, floor: number, number: number, outcome: ForwardOutcome): void {
-    const known = getOrCreate(this.#origins, origin, () => ({ floor, outcomes: new Map() }));
+    const known = this.#origins.getOrInsertComputed(origin, () => ({ floor, outcomes: new Map() }));
     known.outcomes.set(number, outcome);
   }
 }

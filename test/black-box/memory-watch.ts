@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../src/lib/get-or-create.ts';
 import { MIN_JUDGED_MINUTES, trendOf } from './memory-trend.ts';
 import type { NodeProcess } from './node-process.ts';
 import type { Stage } from './stage.ts';
@@ -24,7 +23,7 @@ export class MemoryWatch {
   async sample(): Promise<void> {
     const field = await this.#node.memoryInfo();
     for (const [name, gauge] of Object.entries(GAUGES))
-      getOrCreate(this.#samplesMib, name, () => []).push(Math.round(gauge(field) / 2 ** 20));
+      this.#samplesMib.getOrInsertComputed(name, () => []).push(Math.round(gauge(field) / 2 ** 20));
   }
 
   /** The latest sample. */

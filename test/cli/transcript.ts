@@ -22,7 +22,7 @@ interface Step {
 function stepsOf(page: string): Step[] {
   const transcript = [...page.matchAll(/^```console\n(.*?)^```/gms)].map(([, block]) => block).join('');
   return [...transcript.matchAll(/^\$ (.*)\n((?:[^$].*\n)*)/gm)].map(([, command, output]) => {
-    const pattern = output!.replaceAll(/[.*+?^${}()|[\]\\]/g, '\\$&').replaceAll(/ ?… ?/g, '.*');
+    const pattern = output!.split(/ ?… ?/).map(RegExp.escape).join('.*');
     return { command: command!, output: new RegExp(`^${pattern}$`) };
   });
 }

@@ -1,6 +1,5 @@
 import type { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engine.ts';
-import { getOrCreate } from '../../src/lib/get-or-create.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { NO_RECORD } from '../../src/storage/record-store.ts';
 import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
@@ -56,7 +55,7 @@ export class SlowLinks extends LinkedNodes {
 
   #holds(envelope: Envelope): boolean {
     const { from, to, bytes, isInLongLane } = envelope;
-    const lane = getOrCreate(this.#lanes, `${from}>${to}`, () => ({ waiting: [], bytes: 0, carried: 0 }));
+    const lane = this.#lanes.getOrInsertComputed(`${from}>${to}`, () => ({ waiting: [], bytes: 0, carried: 0 }));
     this.sentBytes += bytes.length;
     if (!isInLongLane || (lane.bytes === 0 && bytes.length < 1000)) return false;
     lane.waiting.push(envelope);

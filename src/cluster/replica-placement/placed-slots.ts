@@ -95,8 +95,6 @@ export class PlacedSlots implements SlotFacts {
   }
 
   #sharedWith(peer: Peer): number[] {
-    const list = this.shared.get(peer) ?? [];
-    this.shared.set(peer, list);
-    return list;
+    return this.shared.getOrInsertComputed(peer, () => []);
   }
 }

@@ -75,12 +75,7 @@ class TrieNode {
   readonly #next = new Map<number, TrieNode>();
 
   next(member: number): TrieNode {
-    let node = this.#next.get(member);
-    if (node === undefined) {
-      node = new TrieNode();
-      this.#next.set(member, node);
-    }
-    return node;
+    return this.#next.getOrInsertComputed(member, () => new TrieNode());
   }
 }
 

@@ -29,10 +29,7 @@ function slotsByNode(ranges: readonly ServedRange[]): Map<string, string[]> {
     const id = nodes[0]!.clusterNodeId;
     while (ranges[i + 1]?.first === ranges[i]!.last + 1 && ranges[i + 1]!.nodes[0]!.clusterNodeId === id) i++;
     const { last } = ranges[i]!;
-    const rangeTexts = slots.get(id);
-    const rangeText = first === last ? `${first}` : `${first}-${last}`;
-    if (rangeTexts === undefined) slots.set(id, [rangeText]);
-    else rangeTexts.push(rangeText);
+    slots.getOrInsertComputed(id, () => []).push(first === last ? `${first}` : `${first}-${last}`);
   }
   return slots;
 }

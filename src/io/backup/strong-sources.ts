@@ -12,7 +12,6 @@ import {
 } from '../../keyspaces/strong/shards/shard-map.ts';
 import { MAP_KEY } from '../../keyspaces/strong/shards/shard-state.ts';
 import { SlotCoverage, type SlotHolder } from '../../keyspaces/strong/snapshot/slot-coverage.ts';
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import { INTERNAL_INDEX } from '../../types/dataset/databases.ts';
 import { type Backup, type StoredReplica, stateKeyOf } from './backup.ts';
 
@@ -41,11 +40,11 @@ export async function chooseSources(
   for (const backup of [...backups, ...others.keys()]) {
     const [nodeMaps, isOther] = [backup.shardMaps(), others.has(backup)];
     for (const [db, map] of nodeMaps) {
-      getOrCreate(candidates, db, () => []);
+      candidates.getOrInsertComputed(db, () => []);
       if (map.version > (latestMaps.get(db)?.version ?? -1)) latestMaps.set(db, map);
     }
     for (const replica of await backup.strongReplicas()) {
-      const sources = getOrCreate(candidates, replica.db, () => []);
+      const sources = candidates.getOrInsertComputed(replica.db, () => []);
       if (others.get(backup)?.includes(Buffer.from(stateKeyOf(replica)).toString('hex')) === false) continue;
       if (isOther && sources.some(source => source.shard === replica.shard && !isAhead(replica, source))) continue;
       const [map, nodeMap] = [adoptedMap(backup, replica), (isOther ? latestMaps : nodeMaps).get(replica.db)];

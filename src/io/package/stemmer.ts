@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { createRequire, findPackageJSON } from 'node:module';
 import { join } from 'node:path';
-import { getOrCreate } from '../../lib/get-or-create.ts';
 
 interface SnowballStemmer {
   stem(word: string): string;
@@ -29,7 +28,7 @@ function loadStemmer(language: string): SnowballStemmer {
 
 /** For `NodePorts.stemmer`. */
 export function snowballStem(language: string, word: string): string {
-  const { stemmer, stems } = getOrCreate(STEMMERS, language, () => ({
+  const { stemmer, stems } = STEMMERS.getOrInsertComputed(language, () => ({
     stemmer: loadStemmer(language),
     stems: new Map<string, string>(),
   }));

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import { RESTORE_PREFIX } from '../../protocol/redis/key-limits.ts';
 import { hashTagOf } from '../../protocol/redis/slots.ts';
 import type { ConnectionPool } from '../redis-client/connection-pool.ts';
@@ -100,7 +99,7 @@ export class StrongSender {
   }
 
   #writerOf(db: number): FencedWriter {
-    return getOrCreate(this.#writers, db, () => new FencedWriter(this.#send));
+    return this.#writers.getOrInsertComputed(db, () => new FencedWriter(this.#send));
   }
 
   /** As `StepSender`. */

@@ -1,6 +1,5 @@
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import { ENCODED_PER_SLICE } from '../../lib/time-slices.ts';
 import { ChunkedOutput } from '../../protocol/rdb/chunked-output.ts';
 import { beginExpiringHash, EXPIRING_HASH } from '../../protocol/rdb/expiring-hashes.ts';
@@ -46,7 +45,8 @@ export class CollectionSnapshot {
       for (const field of records.liveOf(key, first, NAMES_PER_READ)) {
         if (!records.isVisible(field, visible)) continue;
         if (stats!.isMap) this.#write(field.name, field.value, NEVER);
-        else getOrCreate(this.#pending, store.hashOf(fieldKeyOf(key, field.name)), () => []).push(field.dot.stamp);
+        else
+          this.#pending.getOrInsertComputed(store.hashOf(fieldKeyOf(key, field.name)), () => []).push(field.dot.stamp);
         left--;
       }
   }

@@ -1,7 +1,6 @@
 import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { maxRoundTripMs, type Peer } from '../../cluster/peers/peer.ts';
 import { lostMembers, type Topology } from '../../cluster/topology/topology.ts';
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import { randomElement } from '../../lib/random.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { transferMs } from '../../lib/transfer-ms.ts';
@@ -118,7 +117,7 @@ export class Gossip {
   }
 
   #stateOf(peer: Peer): GossipPeer {
-    return getOrCreate(this.#states, peer, () => new GossipPeer());
+    return this.#states.getOrInsertComputed(peer, () => new GossipPeer());
   }
 
   /** Backpressure: whether writes must wait, because this node writes faster than a peer fetches. */

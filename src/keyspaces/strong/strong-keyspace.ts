@@ -1,6 +1,5 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import type { DatabaseSize, ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { sum } from '../../lib/sum.ts';
 import { lastDbOf } from '../../protocol/redis/databases.ts';
@@ -180,7 +179,7 @@ export class StrongKeyspace implements StrongDatabase {
     const sizes = new Map<number, { db: number; keys: number; expiring: number }>();
     for (const { first, last } of slots.flatMap(range => [...splitByServer(this.shards.map, range)]))
       for (const { dbIndex, store } of this.shards.ownerOf(first).group.machine.databases.filled) {
-        const size = getOrCreate(sizes, dbIndex, () => ({ db: this.policy.db + dbIndex, keys: 0, expiring: 0 }));
+        const size = sizes.getOrInsertComputed(dbIndex, () => ({ db: this.policy.db + dbIndex, keys: 0, expiring: 0 }));
         for (let slot = first; slot <= last; slot++) {
           size.keys += store.accounts.keysIn(slot);
           size.expiring += store.accounts.expiringIn(slot);

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { ChannelSpace } from '../../protocol/redis/channel-space.ts';
 import { inFrontOf, isFailure, type Outcome, type OutcomeSink } from '../../storage/operations/outcome.ts';
 import type { TransactionHost } from '../engine-host.ts';
@@ -54,7 +53,7 @@ export class Publisher {
     if (slot === undefined || publications.every(each => typeof each === 'function'))
       return { sink: inFrontOf(sink, finish) };
     const turn: Turn = { finish: undefined };
-    const turns = getOrCreate(this.#turns, slot, () => new Set()).add(turn);
+    const turns = this.#turns.getOrInsertComputed(slot, () => new Set()).add(turn);
     const complete = (outcome: Outcome): void => {
       if (!turns.has(turn)) return finish(outcome);
       turn.finish = () => finish(outcome);

@@ -31,7 +31,7 @@ export class TrackingClients {
     const prefixes = [...new Set([...(session.connection.tracking?.prefixes ?? []), ...options.prefixes])].sort();
     session.connection.tracking = { ...options, prefixes, isNextOverridden: false, isRedirectBroken: false };
     this.#clients.add(session);
-    for (const prefix of prefixes) this.#byPrefix.set(prefix, (this.#byPrefix.get(prefix) ?? new Set()).add(session));
+    for (const prefix of prefixes) this.#byPrefix.getOrInsertComputed(prefix, () => new Set()).add(session);
   }
 
   remove(session: FeedSession): void {

@@ -20,7 +20,6 @@ import {
   type StrongCommands,
   type WatchedKey,
 } from '../../keyspaces/strong-request.ts';
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
@@ -186,7 +185,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
 
   /** The connection's queue in the selected keyspace. */
   get #queue(): ClientQueue {
-    return getOrCreate(this.#queues, this.#connection.selected.strong!.commands, this.#openQueue);
+    return this.#queues.getOrInsertComputed(this.#connection.selected.strong!.commands, this.#openQueue);
   }
 
   readonly #openQueue = (commands: StrongCommands): ClientQueue => commands.openQueue(this.#source);

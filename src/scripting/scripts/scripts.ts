@@ -3,7 +3,6 @@ import type { ScriptAccess } from '../../commands/core/context.ts';
 import { NOT_AN_INTEGER } from '../../commands/core/errors.ts';
 import type { CommandKeys } from '../../commands/execution/command-keys.ts';
 import { SOURCE_COPIES } from '../../lib/copy-factors.ts';
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { keysAndArguments } from './call-arguments.ts';
 import type { Execution } from './execution.ts';
@@ -70,7 +69,7 @@ export class Scripts implements ScriptAccess {
     if (source === undefined) return reply.error(NO_SCRIPT);
     if (!cached?.isLoaded && !this.#recordUse(sha, source)) return;
     const parse = (): Shebang => parseShebang(source) as Shebang;
-    const shebang = source === given ? parse() : getOrCreate(this.#shebangs, source, parse);
+    const shebang = source === given ? parse() : this.#shebangs.getOrInsertComputed(source, parse);
     const call = { sha, source: shebang.source, keys: callArguments.keys, args: callArguments.args };
     this.#execution.run(call, shebang, isReadOnly);
   }

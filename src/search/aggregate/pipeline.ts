@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import { pausing } from '../../lib/steps.ts';
 import { sum } from '../../lib/sum.ts';
 import { COST, Pace } from '../../lib/time-slices.ts';
@@ -97,7 +96,7 @@ export class Pipeline {
       if (row === undefined) yield;
       else
         for (const values of combinations(by.map(name => row.get(name) ?? null))) {
-          const group = getOrCreate(groups, identityOf(by.length === 1 ? values[0]! : values), () => {
+          const group = groups.getOrInsertComputed(identityOf(by.length === 1 ? values[0]! : values), () => {
             this.memory.hold(bytesWithIdentity(values) + stateBytes);
             return keys.push(values) - 1;
           });

@@ -1,7 +1,6 @@
 // A shard answers `FT.HYBRID` with two parts: its hits of the text subquery, then those of the vector subquery. The
 // coordinator merges the parts of each subquery before it combines them, so ranks are those among all shards.
 
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { COST, Pace } from '../../lib/time-slices.ts';
 import { SCORE_PROPERTY } from '../aggregate/aggregate-request.ts';
@@ -77,7 +76,7 @@ function* collect(
         yield;
         continue;
       }
-      const fused = getOrCreate(documents, hit.key, () => {
+      const fused = documents.getOrInsertComputed(hit.key, () => {
         memory.hold(FUSED_BYTES + heapBytesOfHit(hit));
         return { hit, combined: 0 };
       });

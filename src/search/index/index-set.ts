@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { Pace, PER_TASK, Slice, STEPS_PER_SLICE } from '../../lib/time-slices.ts';
@@ -190,7 +189,7 @@ export class IndexSet {
       },
     };
     const index = new LiveIndex(new Schema(args), dataset, this.#host);
-    const feed = getOrCreate(this.#feeds, dataset, () => this.#newFeed(dataset));
+    const feed = this.#feeds.getOrInsertComputed(dataset, () => this.#newFeed(dataset));
     this.#intact.add(index);
     feed.add(index);
     if (graphs !== undefined) index.cacheGraphs(graphs, [replicaName, dbIndex, name], () => this.wake(index));

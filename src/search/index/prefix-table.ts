@@ -1,12 +1,10 @@
-import { getOrCreate } from '../../lib/get-or-create.ts';
-
 /** Finds the values whose prefixes a key has, with one lookup for each distinct length of a prefix. */
 export class PrefixTable<T> {
   readonly #byLength = new Map<number, Map<string, Set<T>>>();
 
   add(prefix: string, value: T): void {
-    const byPrefix = getOrCreate(this.#byLength, prefix.length, () => new Map<string, Set<T>>());
-    getOrCreate(byPrefix, prefix, () => new Set()).add(value);
+    const byPrefix = this.#byLength.getOrInsertComputed(prefix.length, () => new Map<string, Set<T>>());
+    byPrefix.getOrInsertComputed(prefix, () => new Set()).add(value);
   }
 
   delete(prefix: string, value: T): void {

@@ -1,6 +1,5 @@
 import { ByteReader, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { COST, type Pace } from '../../lib/time-slices.ts';
 import type { PageTable } from '../../types/collections/pages/page-table.ts';
@@ -234,7 +233,7 @@ export class TextIndex {
     let { position, weight } = start;
     let [seen, words, batches] = [0, 0, 0];
     for (const field of this.fields) {
-      const add = (term: string): number => getOrCreate(batch, term, () => []).push(field.position, position);
+      const add = (term: string): number => batch.getOrInsertComputed(term, () => []).push(field.position, position);
       for (const [i, text] of ((values[field.position] ?? []) as readonly string[]).entries()) {
         if (seen++ < skipped) continue;
         position += i === 0 ? 1 : VALUE_DISTANCE - 1;

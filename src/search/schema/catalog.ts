@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { SavedIndex } from '../../protocol/rdb/search-indexes.ts';
 import { NEWEST_VERSION } from '../../protocol/redis/log-version.ts';
 import { Arguments } from '../arguments.ts';
@@ -29,12 +28,12 @@ const TEXTS = new WeakMap<Definition, string>();
 const ENCODINGS = new WeakMap<Catalog, Buffer>();
 
 function textOf(definition: Definition): string {
-  return getOrCreate(TEXTS, definition, () => JSON.stringify(definition));
+  return TEXTS.getOrInsertComputed(definition, () => JSON.stringify(definition));
 }
 
 /** The result must not be modified. */
 export function encodeCatalog(catalog: Catalog): Buffer {
-  return getOrCreate(ENCODINGS, catalog, () => Buffer.from(`[${catalog.map(textOf).join()}]`, 'latin1'));
+  return ENCODINGS.getOrInsertComputed(catalog, () => Buffer.from(`[${catalog.map(textOf).join()}]`, 'latin1'));
 }
 
 /** The parts of two catalogs between their common start and their common end. */

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { CacheFiles } from '../../lib/ports/cache-files.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { Log } from '../../lib/ports/log.ts';
@@ -109,7 +108,7 @@ export class GraphCache {
   }
 
   #entryOf(name: string): Entry {
-    return getOrCreate(this.#entries, name, () => new Entry(name));
+    return this.#entries.getOrInsertComputed(name, () => new Entry(name));
   }
 
   #detach(entry: Entry, hasFailed: boolean): void {

@@ -52,7 +52,7 @@ export function encodeVector({ type }: VectorSpec, numbers: ArrayLike<number>): 
   return new Uint8Array(view.buffer);
 }
 
-/** The bits of the nearest 16-bit float, with ties to even. Node.js 22 has no `setFloat16`. */
+/** The bits of the nearest 16-bit float, with ties to even. `setFloat16` covers only one of the two formats. */
 function toFloatOf16Bits(value: number, fractionBits: number): number {
   if (Number.isNaN(value)) return 0x7fff;
   const sign = value < 0 || Object.is(value, -0) ? 0x8000 : 0;

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import { isRead, keysOf } from './linearizability-model.ts';
 import type { Command, Reply } from './redis-commands/command.ts';
 
@@ -97,7 +96,7 @@ export function splitHistory(history: readonly ClientOperation[], earlyMs: numbe
   const parts = new Map<string, Relevant[]>();
   for (const each of relevant) {
     const group = groups.of(each.keys[0]!);
-    getOrCreate(parts, group, () => []).push(each);
+    parts.getOrInsertComputed(group, () => []).push(each);
   }
   return [...parts.values()].map(part => toPart(part, earlyMs));
 }

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import { codeOf, outcomeOf, type PartialHistory, PUT_BACK, type Step } from './linearizability-history.ts';
 import { ModelRedis } from './linearizability-model.ts';
 import type { Reply } from './redis-commands/command.ts';
@@ -298,7 +297,7 @@ class TaskQueue {
 
   add(from: Configuration, tries: Task['tries']): void {
     const score = from.score - this.#penalties[tries];
-    getOrCreate(this.#tasks, score, () => []).push({ from, tries });
+    this.#tasks.getOrInsertComputed(score, () => []).push({ from, tries });
     this.#best = Math.max(this.#best, score);
   }
 

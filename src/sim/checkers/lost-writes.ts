@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { Report } from '../violation.ts';
 import type { OperationObserver } from '../workloads/history.ts';
 import { mayRemove, type Operation, valueIdOf, writesValues } from '../workloads/operation.ts';
@@ -114,7 +113,7 @@ export class LostWrites implements OperationObserver {
   }
 
   #stateOf(key: SimKey): KeyState {
-    return getOrCreate(this.#states, key.id, () => ({ key, expected: undefined, mayBeGone: this.#evicts }));
+    return this.#states.getOrInsertComputed(key.id, () => ({ key, expected: undefined, mayBeGone: this.#evicts }));
   }
 }
 

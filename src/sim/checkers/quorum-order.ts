@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { Report, ViolationKind } from '../violation.ts';
 import type { OperationObserver } from '../workloads/history.ts';
 import { ANY_VALUE, mayRemove, type Operation, writesValues } from '../workloads/operation.ts';
@@ -131,7 +130,7 @@ export class QuorumOrder implements OperationObserver {
   }
 
   #stateOf(id: string): KeyState {
-    return getOrCreate(this.#keys, id, () => ({
+    return this.#keys.getOrInsertComputed(id, () => ({
       writes: new Map(),
       lowerBound: 0,
       lowerBoundBy: undefined,

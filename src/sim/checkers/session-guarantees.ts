@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import { type ClientOperation, codeOf } from './linearizability-history.ts';
 import { type Evidence, ValueOrder, type Version } from './value-order.ts';
 
@@ -88,7 +87,7 @@ class SessionGuarantees {
   }
 
   #sessionOf({ connection }: ClientOperation): SessionState {
-    return getOrCreate(this.#sessions, connection, () => ({ seen: NOTHING, last: new Map() }));
+    return this.#sessions.getOrInsertComputed(connection, () => ({ seen: NOTHING, last: new Map() }));
   }
 
   #send(operation: ClientOperation): void {

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import { evictedKeysOf } from '../cache-limits.ts';
 import { isLocal, SIMULATED_KEYSPACES } from '../options.ts';
 import { LocalQuorumOrder } from '../regions/local-quorum-order.ts';
@@ -78,7 +77,7 @@ class CounterSums implements OperationObserver {
   }
 
   #of({ id }: SimKey): Sums {
-    return getOrCreate(this.#sums, id, () => ({ sent: 0, acknowledged: 0 }));
+    return this.#sums.getOrInsertComputed(id, () => ({ sent: 0, acknowledged: 0 }));
   }
 }
 

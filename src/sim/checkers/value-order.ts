@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { ClientOperation } from './linearizability-history.ts';
 
 /** Two operations of one client that show which of two values is the older one. */
@@ -22,7 +21,7 @@ export class ValueOrder {
 
   versionOf(key: string, value: string): Version {
     const id = `${key} ${value}`;
-    return getOrCreate(this.#versions, id, () => ({ key, value, newer: new Map() }));
+    return this.#versions.getOrInsertComputed(id, () => ({ key, value, newer: new Map() }));
   }
 
   /** Adds an edge: a client that has seen `newer` must not see `older` any more. */

@@ -80,8 +80,7 @@ export class FieldOrder {
 
   /** Replies on a connection come in the order of the requests. */
   acknowledged({ connection, startMs }: FieldOperation): void {
-    if (!this.#sessions.has(connection)) this.#sessions.set(connection, copyOf(undefined));
-    this.#sessions.get(connection)!.upToMs.set(connection, startMs);
+    this.#sessions.getOrInsertComputed(connection, () => copyOf(undefined)).upToMs.set(connection, startMs);
   }
 
   /** @param token prefixed with its client's number: two clients can have equal tokens. */

@@ -30,8 +30,7 @@ export class QuorumScopes {
     const region = regionAt(regions, indexOf(node));
     if (this.#ownersIn(region).length === 0) return void this.#end(region);
     if (this.#ownersIn(region, machines.at(indexOf(node))?.node.cluster?.topology).length === 0) return undefined;
-    if (!this.#scopes.has(region)) this.#scopes.set(region, { isIntact: true });
-    return this.#scopes.get(region);
+    return this.#scopes.getOrInsert(region, { isIntact: true });
   }
 
   /** @returns whether writes acknowledged at `local-quorum` may be lost with the process. */

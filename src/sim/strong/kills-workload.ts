@@ -1,5 +1,4 @@
 import { ROOT_SHARD } from '../../keyspaces/strong/shards/shard-map.ts';
-import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomElement, randomFraction } from '../../lib/random.ts';
 import { Simulation } from '../simulation.ts';
@@ -92,7 +91,7 @@ export class KillsWorkload implements Workload {
     for (const { process, group } of replicasOf(this.#world, ROOT_SHARD)) {
       if (group.isApplying || group.hasDiscardedKeys) continue;
       const [index, { digest }] = [group.raft?.log.applied, group.machine.replica.header];
-      if (getOrCreate(digests, index, () => digest) !== digest)
+      if (digests.getOrInsertComputed(index, () => digest) !== digest)
         this.#world.report({ kind: 'divergence', what: `${process.name} has other keys after log entry ${index}` });
     }
   }

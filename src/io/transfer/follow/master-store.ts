@@ -1,5 +1,4 @@
 import { randomUUID } from 'node:crypto';
-import { getOrCreate } from '../../../lib/get-or-create.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import type { Reply, Request } from '../../redis-client/resp-client.ts';
 import type { BatchStore } from './applier.ts';
@@ -81,7 +80,7 @@ export class MasterStore implements BatchStore {
       if (slot === undefined) {
         await writeSlots();
         write.reply = await this.#writeKeyless(write, numbering);
-      } else if (this.#slots.has(slot)) getOrCreate(bySlot, slot, () => []).push(write);
+      } else if (this.#slots.has(slot)) bySlot.getOrInsertComputed(slot, () => []).push(write);
       else await this.#target.abandon(SLOTS_MOVED);
     }
     await writeSlots();

@@ -103,8 +103,10 @@ export class RestoreTarget {
     const send: StepSender = async (steps, db) => {
       const keyspace = keyspaces.get(db)!;
       if (!keyspace.isStrong || steps[0]!.requests[0]![0] === 'SELECT') return sendPipelined(sendRequests, steps);
-      const sender = target.#strongSenders.get(keyspace.name) ?? new StrongSender(sendRequests, pool);
-      target.#strongSenders.set(keyspace.name, sender);
+      const sender = target.#strongSenders.getOrInsertComputed(
+        keyspace.name,
+        () => new StrongSender(sendRequests, pool),
+      );
       return sender.send(steps, db);
     };
     const target: RestoreTarget = new RestoreTarget(name, keyspaces, send, () => {

@@ -1,5 +1,4 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 
@@ -90,7 +89,7 @@ export class CatchUp {
   fellBehind(peer: Peer, keyspaces: Iterable<Keyspace> = this.#context.keyspaces.values()): void {
     for (const keyspace of keyspaces)
       if (this.#requestRound(keyspace, peer))
-        getOrCreate(this.#lags, keyspace, () => new Map()).set(peer, { isMerging: false, hasFailed: false });
+        this.#lags.getOrInsertComputed(keyspace, () => new Map()).set(peer, { isMerging: false, hasFailed: false });
   }
 
   roundOpened(keyspace: Keyspace, peer: Peer): void {

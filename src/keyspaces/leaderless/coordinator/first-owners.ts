@@ -1,6 +1,5 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { isWrite, type KeyOperation, needsFirstOwner } from '../../../commands/core/key-operation.ts';
-import { getOrCreate } from '../../../lib/get-or-create.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { Claim, Heartbeat } from '../../wire/claim-messages.ts';
 import type { CatchUp } from '../anti-entropy/catch-up.ts';
@@ -292,7 +291,7 @@ export class FirstOwners {
   #checkMembers(): void {
     const { keyspaces, peers } = this.#context;
     const others = new Set(keyspaces.size > 0 ? peers.filter(({ isSelf, isRemote }) => !isSelf && !isRemote) : []);
-    for (const peer of others) getOrCreate(this.#handovers, peer, () => new Handover());
+    for (const peer of others) this.#handovers.getOrInsertComputed(peer, () => new Handover());
     for (const peer of this.#handovers.keys()) {
       if (others.has(peer)) continue;
       this.#handovers.delete(peer);

@@ -1,5 +1,4 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { OutcomeSink } from '../../../storage/operations/outcome.ts';
 import { BODY_THRESHOLD_BYTES } from '../../wire/message-type.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -52,7 +51,7 @@ export class SendWindow {
 
   sent(to: Peer, id: number, bytes: number): void {
     const { clock, limits } = this.#context;
-    const link = getOrCreate(this.#links, to, () => ({ inFlight: new Map(), bytes: 0, isStalled: false }));
+    const link = this.#links.getOrInsertComputed(to, () => ({ inFlight: new Map(), bytes: 0, isStalled: false }));
     link.bytes += bytes;
     const untilMs = clock.monotonicMs() + limits.requestTimeoutMs + link.bytes / BACKGROUND_BYTES_PER_MS;
     link.inFlight.set(id, { bytes: bytes + (link.inFlight.get(id)?.bytes ?? 0), untilMs });

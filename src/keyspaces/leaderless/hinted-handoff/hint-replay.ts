@@ -1,6 +1,5 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
-import { getOrCreate } from '../../../lib/get-or-create.ts';
 import { CONFIRMATION_TIMEOUT_MS } from '../../durability.ts';
 import type { HintBacklog } from '../../engine-stats.ts';
 import { firstOperationId } from '../../operation-id.ts';
@@ -213,6 +212,10 @@ export class HintReplay {
   }
 
   #windowOf(peer: Peer): Window {
-    return getOrCreate(this.#windows, peer, () => ({ records: 0, bytes: 0, bytesPerMs: BACKGROUND_BYTES_PER_MS }));
+    return this.#windows.getOrInsertComputed(peer, () => ({
+      records: 0,
+      bytes: 0,
+      bytesPerMs: BACKGROUND_BYTES_PER_MS,
+    }));
   }
 }

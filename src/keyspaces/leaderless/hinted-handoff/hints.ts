@@ -1,6 +1,5 @@
 import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Log } from '../../../lib/ports/log.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { resolveCount } from '../../../lib/replica-count.ts';
@@ -407,7 +406,7 @@ export class Hints {
   }
 
   #queueOf(peer: Peer): HintQueue {
-    return getOrCreate(this.#queues, peer, () => new HintQueue());
+    return this.#queues.getOrInsertComputed(peer, () => new HintQueue());
   }
 
   #hasMemory(moreBytes: number): boolean {

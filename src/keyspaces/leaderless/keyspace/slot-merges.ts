@@ -1,5 +1,4 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import { getOrCreate } from '../../../lib/get-or-create.ts';
 import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 
 /** A peer from which a slot has been merged. */
@@ -93,7 +92,7 @@ export class SlotMerges {
   }
 
   #add(slot: number, source: Source): void {
-    getOrCreate(this.#sources, slot, () => []).push(source);
+    this.#sources.getOrInsertComputed(slot, () => []).push(source);
   }
 
   #count(slot: number): Merged {

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { RecordRef, RecordStore } from '../../../storage/record-store.ts';
 import { isSameVersion, storedVersionOf } from '../../../storage/records/versions.ts';
 import { BODY_THRESHOLD_BYTES } from '../../wire/message-type.ts';
@@ -71,7 +70,7 @@ export function recordsUnder(store: RecordStore, slot: number, hashes: readonly 
 function groupByHash(entries: readonly PageEntry[]): Map<number, PageEntry[]> {
   const groups = new Map<number, PageEntry[]>();
   for (const entry of entries) {
-    getOrCreate(groups, entry.hash, () => []).push(entry);
+    groups.getOrInsertComputed(entry.hash, () => []).push(entry);
   }
   return groups;
 }

@@ -1,5 +1,4 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { TombstoneEntry } from '../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { tombstonesFrom } from './tombstones.ts';
@@ -106,7 +105,7 @@ function slotGroupsOf(keyspace: Keyspace): SlotGroup[] {
   ) {
     const replicas = placement.replicasOf(slot);
     if (!replicas[0]!.isSelf) continue;
-    getOrCreate(slotsOf, replicas, () => []).push(slot);
+    slotsOf.getOrInsertComputed(replicas, () => []).push(slot);
   }
   const groups = [...slotsOf].map(([replicas, slots]) => ({ keyspace, replicas, slots }));
   return placement.hasRegions ? mergeSameReplicas(groups) : groups;

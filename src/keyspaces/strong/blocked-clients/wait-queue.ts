@@ -1,7 +1,6 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { Awaited } from '../../../commands/core/blocking.ts';
 import { assert } from '../../../lib/assert.ts';
-import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Clock } from '../../../lib/ports/clock.ts';
 import type { ChangeListener } from '../../../types/dataset/changes.ts';
 import type { DatasetKeys } from '../../../types/dataset/dataset-keys.ts';
@@ -94,7 +93,7 @@ export class WaitQueue {
    */
   wait(node: Peer, actor: string, clients: readonly BlockedClient[], areAll: boolean): void {
     const nowMs = this.#ports.clock.monotonicMs();
-    const process = getOrCreate(this.#processes, actor, () => ({ heardMs: nowMs, clients: new Map() }));
+    const process = this.#processes.getOrInsertComputed(actor, () => ({ heardMs: nowMs, clients: new Map() }));
     process.heardMs = nowMs;
     const known = process.clients;
     if (areAll) {
@@ -206,7 +205,7 @@ export class WaitQueue {
   #wake(client: Waiting, name: string, wakeUps: Map<Peer, number[]>): void {
     client.wokenFor = name;
     client.wokenMs = this.#ports.clock.monotonicMs();
-    getOrCreate(wakeUps, client.node, () => []).push(client.id);
+    wakeUps.getOrInsertComputed(client.node, () => []).push(client.id);
   }
 
   tick(): void {

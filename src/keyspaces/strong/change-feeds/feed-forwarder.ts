@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Clock } from '../../../lib/ports/clock.ts';
 import { errorIn, isErrorReply } from '../../../protocol/resp/encoded-reply.ts';
 import type { NodeHost } from '../../engine-host.ts';
@@ -47,14 +46,14 @@ export class FeedForwarder {
   tick(): void {
     for (const shard of this.#shards.all)
       if (shard.group.leads && shard.group.machine.shard.feeds.length > 0)
-        shard.group.gaps.schedule(getOrCreate(this.#steps, shard, () => () => this.#step(shard)));
+        shard.group.gaps.schedule(this.#steps.getOrInsertComputed(shard, () => () => this.#step(shard)));
   }
 
   #step(shard: Shard): void {
     if (!shard.group.leads) return;
     // All outboxes are read first, because a task may start the next entry.
     const due = shard.group.machine.feeds.all.flatMap(feed => {
-      const progress = getOrCreate(this.#progress, feed, () => ({ nextMs: 0, emptyAt: -1, hasBacklog: false }));
+      const progress = this.#progress.getOrInsertComputed(feed, () => ({ nextMs: 0, emptyAt: -1, hasBacklog: false }));
       const task = this.#clock.monotonicMs() >= progress.nextMs ? this.#nextTask(shard, feed, progress) : undefined;
       return task === undefined ? [] : { task, progress };
     });

@@ -1,5 +1,4 @@
 import type { FeedGauges } from '../../../commands/server-interfaces/replication.ts';
-import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Clock } from '../../../lib/ports/clock.ts';
 import { Stream } from '../../../types/streams/stream.ts';
 import type { Group } from '../group/group.ts';
@@ -25,7 +24,7 @@ export class FeedMeter {
 
   /** Keys cannot be read during an entry. The result is then that of the previous call, or of the gap after it. */
   read(group: Group): readonly FeedGauges[] {
-    const reading: Reading = getOrCreate(this.#readings, group, () => ({
+    const reading: Reading = this.#readings.getOrInsertComputed(group, () => ({
       gauges: [],
       measure: () => {
         reading.gauges = group.machine.feeds.all.map(feed => this.#gaugesOf(feed));

@@ -73,8 +73,7 @@ export class Expiry {
   }
 
   #of(dataset: Dataset): DatasetExpiry {
-    if (!this.#byDataset.has(dataset)) this.#byDataset.set(dataset, new DatasetExpiry(dataset));
-    return this.#byDataset.get(dataset)!;
+    return this.#byDataset.getOrInsertComputed(dataset, () => new DatasetExpiry(dataset));
   }
 }
 

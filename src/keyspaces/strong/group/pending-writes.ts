@@ -47,8 +47,7 @@ export class PendingWrites {
     let { ms } = time;
     for (const entry of log.slice(applied + 1, last)) {
       if (entry.kind !== 'command') continue;
-      if (!this.#writes.has(entry)) this.#writes.set(entry, writesOf(entry.data));
-      const writes = this.#writes.get(entry);
+      const writes = this.#writes.getOrInsertComputed(entry, () => writesOf(entry.data));
       if (writes?.time.offsetMs !== time.offsetMs || [...read].some(slot => writes.slots.has(slot))) return undefined;
       ms = Math.max(ms, writes.time.ms);
     }

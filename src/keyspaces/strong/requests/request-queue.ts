@@ -1,5 +1,4 @@
 import { knownCommand } from '../../../commands/execution/command-lookup.ts';
-import { getOrCreate } from '../../../lib/get-or-create.ts';
 import { errorReply, isErrorReply } from '../../../protocol/resp/encoded-reply.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
@@ -207,7 +206,7 @@ export class RequestQueue implements ClientQueue, ChannelOwner {
     const shard = id === undefined ? undefined : this.#context.shards.get(id);
     if (shard === undefined) return this.#hold(queued);
     if (shard.admission.waitsForVersion(request)) return this.#hold(queued);
-    const channel = getOrCreate(this.#channels, shard.id, this.#newChannel);
+    const channel = this.#channels.getOrInsertComputed(shard.id, this.#newChannel);
     // As in Redis, the commands that follow a script on its own connection wait for it.
     const busy = this.#client && !channel.first ? shard.busyScript.replyTo(request) : undefined;
     const rejection = busy ?? (request.isAdmitted ? undefined : shard.admission.admit(request, bytes, this.#client));

@@ -1,6 +1,5 @@
 import { concatInSlices } from '../../../lib/concat-in-slices.ts';
 import { Fifo } from '../../../lib/fifo.ts';
-import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
 import { COPIED_PER_SLICE, Slice } from '../../../lib/time-slices.ts';
@@ -111,7 +110,7 @@ export class SearchQueue {
     const name = `${search.dbIndex} ${search.args[1]}`;
     if (this.#searches.size === 0) this.#maxQueries = MAX_QUERIES;
     this.#searches.add(search);
-    getOrCreate(this.#lines, name, () => new Fifo()).put(search);
+    this.#lines.getOrInsertComputed(name, () => new Fifo()).put(search);
     this.#turns.add(name);
   }
 

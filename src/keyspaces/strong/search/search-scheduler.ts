@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../lib/get-or-create.ts';
 import { Slice } from '../../../lib/time-slices.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import type { KeyspaceMemory } from '../group/evictor.ts';
@@ -35,7 +34,8 @@ class Turns {
       const { group } = shard;
       this.#waiting.delete(shard);
       if (!group.isApplying || group.isStuckOnDisk) this.#work(shard, slice);
-      else group.gaps.schedule(getOrCreate(this.#deferred, shard, () => () => this.#work(shard, this.#newSlice())));
+      else
+        group.gaps.schedule(this.#deferred.getOrInsertComputed(shard, () => () => this.#work(shard, this.#newSlice())));
       if (slice.isSpent) break;
     }
     this.#schedule();

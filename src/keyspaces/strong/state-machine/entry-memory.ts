@@ -21,8 +21,7 @@ export class EntryMemory extends Reservations {
     const { memory } = this;
     const isSmall = this.totalBytes < SMALL_SHARE * memory.limitOf('external');
     if (isSmall || memory.freeBytesOf('heap') >= 0) return true;
-    if (!OVERDRAWING.has(memory)) OVERDRAWING.set(memory, this);
-    return OVERDRAWING.get(memory) === this;
+    return OVERDRAWING.getOrInsert(memory, this) === this;
   }
 
   override release(): void {

@@ -38,8 +38,7 @@ export function matchesRegex(operator: RegexOperator, subject: string, pattern: 
 }
 
 function compiled(operator: RegexOperator, pattern: string, meter: Meter): Compiled {
-  if (!CACHES.has(meter)) CACHES.set(meter, new Map());
-  const cache = CACHES.get(meter)!;
+  const cache = CACHES.getOrInsertComputed(meter, () => new Map());
   const key = operator + pattern;
   if (!cache.has(key)) {
     if (cache.size === MAX_PATTERNS)

@@ -32,8 +32,7 @@ export function* removeDuplicateNames(out: ByteWriter, starts: readonly number[]
     else {
       const name = text.toString('latin1', starts[i], closingQuote(text, starts[i]!));
       meter.spendLinear(name.length);
-      if (!positions.has(name)) positions.set(name, kept.length);
-      kept[positions.get(name)!] = i;
+      kept[positions.getOrInsert(name, kept.length)] = i;
     }
   }
   if (kept.length === starts.length) return;

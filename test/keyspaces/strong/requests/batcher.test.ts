@@ -6,7 +6,6 @@ import { Channel, Queued } from '../../../../src/keyspaces/strong/requests/chann
 import { internalRequest } from '../../../../src/keyspaces/strong/requests/internal-request.ts';
 import type { VoterRouter } from '../../../../src/keyspaces/strong/requests/voter-router.ts';
 import type { StrongRequest } from '../../../../src/keyspaces/strong-request.ts';
-import { getOrCreate } from '../../../../src/lib/get-or-create.ts';
 
 const OK = Buffer.from('+OK\r\n');
 
@@ -46,7 +45,7 @@ class Driven {
   /** Submits requests such as `a1`, or runs such as `a2+a3`. The letter is the connection. */
   submit(names: string): this {
     for (const name of names.split(' ')) {
-      const channel = getOrCreate(this.#channels, name[0]!, () => this.#channelOf(name[0]!));
+      const channel = this.#channels.getOrInsertComputed(name[0]!, () => this.#channelOf(name[0]!));
       this.queue.add(new Queued(this.#requestOf(name.split('+'))), channel);
     }
     return this;
