@@ -112,9 +112,14 @@ export class OperationWindow {
     this.#expectedReplyBytes = Math.floor(
       Math.max(OPERATION_COST, 1.25 * bytes, REPLY_DECAY * this.#expectedReplyBytes),
     );
-    if (bytes > limitBytes && operation.kind === 'read' && bytes <= operation.maxValueBytes) {
+    if (
+      limitBytes !== undefined &&
+      bytes > limitBytes &&
+      operation.kind === 'read' &&
+      bytes <= operation.maxValueBytes
+    ) {
       windowed.knownBytes = bytes;
-      windowed.limitBytes = Number.POSITIVE_INFINITY;
+      windowed.limitBytes = undefined;
       this.#queued.put(windowed);
     } else {
       sink.complete(outcome);
@@ -160,7 +165,7 @@ class WindowedOperation implements OutcomeSink {
   /** 0 unless it is in flight. */
   cost = 0;
   /** For a read: the longest value that this attempt accepts, and the length that the first attempt has found. */
-  limitBytes = Number.POSITIVE_INFINITY;
+  limitBytes: number | undefined;
   knownBytes: number | undefined;
   readonly #window: OperationWindow;
 

@@ -7,8 +7,6 @@ import type { ClientCounters } from './client-counters.ts';
 import type { CommandLatency } from './command-latencies.ts';
 import type { RequestMemory } from './request-memory.ts';
 
-const OK = Buffer.from('+OK\r\n');
-
 /** Replies that wait for an earlier one. A writer has a block of its own, so short ones are copied out of it. */
 type Held = ReplyWriter | Buffer;
 const MAX_COPIED_BYTES = 1_024;
@@ -224,7 +222,7 @@ export class ReplyQueue {
   fill<T>(pending: PendingReply, write: (reply: ReplyWriter, value: T) => void, value: T): void {
     if (pending.isFilled) return;
     pending.isFilled = true;
-    const { calls } = pending;
+    const { calls, sinceMs } = pending;
     const timer = this.#timer;
     const body = pending.isSuppressed || pending === this.#first ? undefined : this.sideWriter();
     const reply = body ?? (pending.isSuppressed ? this.#discard() : this.ready);
@@ -241,25 +239,12 @@ export class ReplyQueue {
     if (counters.totalErrorReplies !== errorsBefore) for (const { latency } of calls) latency.failedCalls++;
     const bytes = reply.byteLength - start;
     pending.body = this.#sealed(body);
-    this.#filled(pending, bytes);
-  }
-
-  /** Like `fill`, with `+OK`. */
-  fillOk(pending: PendingReply): void {
-    if (pending.isFilled) return;
-    pending.isFilled = true;
-    if (!pending.isSuppressed) pending.body = OK;
-    this.#filled(pending, OK.byteLength);
-  }
-
-  #filled(pending: PendingReply, bytes: number): void {
-    const { calls, sinceMs } = pending;
     this.#addBytes(pending, -pending.inFlightBytes, -pending.argumentCount);
     this.#heldBytes += pending.body?.byteLength ?? 0;
     if (sinceMs !== undefined) {
-      const ms = this.#timer.environment.clock.monotonicMs() - sinceMs;
+      const ms = timer.environment.clock.monotonicMs() - sinceMs;
       const replyBytes = Math.floor(bytes / calls.length);
-      for (const { args, latency } of calls) this.#timer.answered(args, latency, ms, replyBytes);
+      for (const { args, latency } of calls) timer.answered(args, latency, ms, replyBytes);
     }
     this.#advance();
   }

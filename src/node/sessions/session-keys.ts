@@ -12,7 +12,14 @@ import { writeReply } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { bytesOf } from '../../storage/operations/detached-value.ts';
 import type { Mutation } from '../../storage/operations/mutation.ts';
-import { errorOf, errorOfAll, isCollection, type Outcome, WRITTEN } from '../../storage/operations/outcome.ts';
+import {
+  errorOf,
+  errorOfAll,
+  isCollection,
+  type Outcome,
+  type OutcomeSink,
+  WRITTEN,
+} from '../../storage/operations/outcome.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { WRONG_TYPE } from '../../storage/records/value-type.ts';
 import type {
@@ -31,6 +38,7 @@ import { ReadRuns } from './read-runs.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
 import type { SelectedKeyspace } from './selected-keyspace.ts';
 import type { SessionEnvironment } from './session-environment.ts';
+import { SetRun } from './set-run.ts';
 import { SlotCounts } from './slot-counts.ts';
 
 /**
@@ -46,6 +54,8 @@ export class SessionKeys implements CrdtKeys {
   readonly #inFlight = new SlotCounts();
   readonly #window: OperationWindow;
   readonly #readRuns: ReadRuns;
+  /** The latest one of the current socket read. */
+  #setRun: SetRun | undefined;
   /** Long commands that have yielded to other clients. */
   readonly #paused = new Fifo<() => void>();
   /** The latest multi-key command, until it completes. */
@@ -119,6 +129,7 @@ export class SessionKeys implements CrdtKeys {
 
   /** @returns whether there was a run. */
   submitRuns(): boolean {
+    this.#setRun = undefined;
     return this.#window.runs.submit();
   }
 
@@ -231,28 +242,28 @@ export class SessionKeys implements CrdtKeys {
     const { member, keyspaceEvents } = this.#environment;
     const mayBeLocal =
       member.unavailableReason === undefined && !keyspaceEvents.hasCommandEvents && !this.#isInOpenRun(slot);
-    if (!mayBeLocal || !database.trySetLocally?.(slot, key, value, writeNeed, sessionState))
-      this.#setOnPeers(slot, key, value);
-    else if (database.durability.waitsForDisk) this.#replyWhenDurable(database);
-    else this.#replies.current.ok();
+    const isStored = mayBeLocal && database.trySetLocally?.(slot, key, value, writeNeed, sessionState) === true;
+    const isAcknowledged = isStored && !database.durability.waitsForDisk;
+    if (this.#setRun?.tryJoin() !== true) {
+      if (isAcknowledged) return this.#replies.current.ok();
+      this.#setRun = new SetRun(this.#replies);
+    }
+    if (isAcknowledged) this.#setRun.complete(this.#setRun.lastIndex, WRITTEN);
+    else if (isStored) this.#replyWhenDurable(this.#setRun, database);
+    else this.#setOnPeers(this.#setRun, slot, key, value);
   }
 
-  #setOnPeers(slot: number, key: Buffer, value: Buffer): void {
+  #setOnPeers(run: SetRun, slot: number, key: Buffer, value: Buffer): void {
     const mutation = { kind: 'set', value, expiry: NEVER, condition: 'always', returnBefore: false } as const;
-    const pending = this.#replies.defer();
-    this.run(writeOf(this.#selected, key, mutation, slot), outcome => this.#fillOk(pending, outcome));
-  }
-
-  #fillOk(pending: PendingReply, outcome: Outcome): void {
-    if (outcome.status === 'written') this.#replies.fillOk(pending);
-    else this.#replies.fill(pending, replyError, outcome);
+    const index = run.lastIndex;
+    this.run(writeOf(this.#selected, key, mutation, slot), outcome => run.complete(index, outcome));
   }
 
   /** Later commands of this connection already see the value, so they need not wait. */
-  #replyWhenDurable({ durability }: KeyedDatabase): void {
-    const pending = this.#replies.defer();
+  #replyWhenDurable(run: SetRun, { durability }: KeyedDatabase): void {
+    const index = run.lastIndex;
     const complete = (outcome: Outcome): void => {
-      this.#fillOk(pending, outcome);
+      run.complete(index, outcome);
       this.#onProgress();
     };
     durability.complete(WRITTEN, { complete });
@@ -329,15 +340,9 @@ export class SessionKeys implements CrdtKeys {
     operation: KeyOperation,
     done: (outcome: Outcome) => void,
   ): void {
-    let reportsProgress = false;
-    const complete = (outcome: Outcome): void => {
-      this.#inFlight.remove(operation.slot);
-      done(outcome);
-      if (reportsProgress) this.#onProgress();
-    };
-    this.#inFlight.add(operation.slot);
-    this.#window.run(database, operation, { complete }, state);
-    reportsProgress = true;
+    const sink = new SlotInFlight(this.#inFlight, operation.slot, done);
+    this.#window.run(database, operation, sink, state);
+    sink.onProgress = this.#onProgress;
   }
 
   #runForReply(operation: KeyOperation, write: (reply: ReplyWriter, outcome: Outcome) => void): void {
@@ -373,6 +378,28 @@ export class SessionKeys implements CrdtKeys {
   }
 }
 
+/** Counts an operation as in flight on its slot until it completes. */
+class SlotInFlight implements OutcomeSink {
+  /** Undefined while the operation starts: the session continues anyway if it completes at once. */
+  onProgress: (() => void) | undefined;
+  readonly #counts: SlotCounts;
+  readonly #slot: number;
+  readonly #done: (outcome: Outcome) => void;
+
+  constructor(counts: SlotCounts, slot: number, done: (outcome: Outcome) => void) {
+    this.#counts = counts;
+    this.#slot = slot;
+    this.#done = done;
+    counts.add(slot);
+  }
+
+  complete(outcome: Outcome): void {
+    this.#counts.remove(this.#slot);
+    this.#done(outcome);
+    this.onProgress?.();
+  }
+}
+
 export type RunOperation = (operation: KeyOperation, done: (outcome: Outcome) => void) => void;
 
 /** The connection's settings that accompany each operation. */
@@ -400,9 +427,5 @@ function slotsOf(keys: readonly Buffer[]): Uint16Array {
 
 export function replyOf(reply: ReplyWriter, outcome: Outcome): void {
   if (outcome.status === 'replied') writeReply(reply, outcome.reply);
-  else replyError(reply, outcome);
-}
-
-function replyError(reply: ReplyWriter, outcome: Outcome): void {
-  reply.error(errorOf(outcome));
+  else reply.error(errorOf(outcome));
 }

@@ -1,0 +1,47 @@
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { errorOf, type Outcome } from '../../storage/operations/outcome.ts';
+import type { PendingReply, ReplyQueue } from './reply-queue.ts';
+
+/**
+ * Consecutive plain `SET`s of one socket read, from the first that cannot be acknowledged at once. They have one
+ * position in the reply queue, whichever owners coordinate them, and their replies are written when all have completed.
+ */
+export class SetRun {
+  readonly #replies: ReplyQueue;
+  readonly #pending: PendingReply;
+  #incomplete = 1;
+  /** By the index of the command. */
+  #errors: Map<number, string> | undefined;
+
+  /** Begins with the current command. */
+  constructor(replies: ReplyQueue) {
+    this.#replies = replies;
+    this.#pending = replies.defer();
+  }
+
+  /** The index of the command that has joined last. */
+  get lastIndex(): number {
+    return this.#pending.calls.length - 1;
+  }
+
+  /** Adds the current command. @returns false if the run has completed, or another reply lies between. */
+  tryJoin(): boolean {
+    if (this.#pending.isFilled || !this.#replies.deferWith(this.#pending)) return false;
+    this.#incomplete++;
+    return true;
+  }
+
+  complete(index: number, outcome: Outcome): void {
+    if (outcome.status !== 'written') this.#errors = (this.#errors ?? new Map()).set(index, errorOf(outcome));
+    if (--this.#incomplete > 0) return;
+    const errors = this.#errors;
+    if (errors === undefined) return this.#replies.fill(this.#pending, writeOks, this.#pending.calls.length);
+    // Only the commands that have failed count as failed calls.
+    for (const [i, pending] of this.#replies.split(this.#pending).entries())
+      pending.fill(reply => (errors.has(i) ? reply.error(errors.get(i)!) : reply.ok()));
+  }
+}
+
+function writeOks(reply: ReplyWriter, count: number): void {
+  for (let i = 0; i < count; i++) reply.ok();
+}
