@@ -59,7 +59,7 @@ export class Prefetcher {
   lookAheadOfWrites(keys: readonly Uint8Array[]): void {
     this.lookAhead(keys);
     let sum = 0;
-    for (let i = 0; i < keys.length; i++) {
+    for (let i = 0; i < Math.min(keys.length, MAX_EXPECTED); i++) {
       const slot = this.#slots[i]!;
       sum ^= this.#accounts.keysIn(slot) ^ (this.#digests?.lowWordOf(slot) ?? 0);
     }

@@ -29,6 +29,7 @@ import type { Run, RunForwarder, Runs } from '../runs.ts';
 import { describeVersion } from '../stored-version.ts';
 import type { Transactions } from '../transactions/transactions.ts';
 import type { CatchUp } from './anti-entropy/catch-up.ts';
+import type { Route } from './coordinator/first-owners.ts';
 import type { Hints } from './hinted-handoff/hints.ts';
 import type { Keyspace } from './keyspace/keyspace.ts';
 import type { ReplicationContext } from './keyspace/replication-context.ts';
@@ -186,17 +187,18 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
 
   run(operation: KeyOperation, sink: OutcomeSink, state?: LeaderlessSession, runs?: Runs): void {
     const keyspace = this.#keyspace;
-    const { forwarder } = this.#engine;
-    const run = runs && (runs.runOf(this, operation.slot) ?? this.#runToFirstOwner(operation, runs));
-    const required = state?.require(operation, run !== undefined || !forwarder.shouldCoordinate(keyspace, operation));
+    const { forwarder, firstOwners } = this.#engine;
+    const route = firstOwners.routeOf(keyspace, operation);
+    const run = runs && (runs.runOf(this, operation.slot) ?? this.#runTo(route, operation, runs));
+    const isLocal = run === undefined && forwarder.shouldCoordinate(keyspace, operation, route);
+    const required = state?.require(operation, !isLocal) ?? operation;
     const recording = state === undefined ? sink : new SessionSink(keyspace, operation, state, sink);
-    if (run === undefined) forwarder.run(keyspace, required ?? operation, recording);
-    else runs!.add(run, required ?? operation, recording);
+    if (run === undefined) forwarder.run(keyspace, required, recording, isLocal);
+    else runs!.add(run, required, recording);
   }
 
-  #runToFirstOwner(operation: KeyOperation, runs: Runs): Run | undefined {
-    const { context, firstOwners } = this.#engine;
-    const route = firstOwners.routeOf(this.#keyspace, operation);
+  #runTo(route: Route, operation: KeyOperation, runs: Runs): Run | undefined {
+    const { context } = this.#engine;
     if (route === undefined || route === 'wait' || route.isSelf || this.durability.refusal !== undefined)
       return undefined;
     return isWrite(operation) && context.clusterVersion() >= SINCE.forwardedRuns ? runs.runTo(this, route) : undefined;

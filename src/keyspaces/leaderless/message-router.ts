@@ -1,11 +1,11 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
-import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
+import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { MAX_EXPECTED } from '../../storage/record-store.ts';
 import { decodeBatchedWrites, PART_LENGTH_BYTES } from '../wire/batch-messages.ts';
 import { Claim, Heartbeat } from '../wire/claim-messages.ts';
 import { CompareFields, DifferingFields } from '../wire/field-messages.ts';
-import type { Forward } from '../wire/forward-messages.ts';
+import type { Forward, ForwardReply } from '../wire/forward-messages.ts';
 import {
   CountedKeys,
   CountKeys,
@@ -137,11 +137,11 @@ export class MessageRouter {
       case MessageType.differingFields:
         return to.coordinator.reads.comparisons.onDiffering(from, codec.decode(DifferingFields, input));
       case MessageType.forward:
-        return to.forwardServer.onForward(from, forwardMessages.decodeForward(input));
+        return this.#receiveGroup(from, [forwardMessages.decodeForward(input)]);
       case MessageType.forwardReply:
         return to.forwarder.onForwardReply(from, forwardMessages.decodeReply(input));
       case MessageType.sessionForward:
-        return to.forwardServer.onForward(from, forwardMessages.decodeSessionForward(input));
+        return this.#receiveGroup(from, [forwardMessages.decodeSessionForward(input)]);
       case MessageType.sessionForwardReply:
         return to.forwarder.onForwardReply(from, forwardMessages.decodeSessionReply(input));
       case MessageType.claim:
@@ -209,33 +209,35 @@ export class MessageRouter {
     }
   }
 
-  /** Decodes the frequent messages in place, and those with a key in groups, so that the store can prefetch the keys. */
+  /** Decodes the frequent messages in place, and handles them in groups, so that the store can prefetch their keys. */
   #onBatchedWrites(from: Peer, batch: Buffer): void {
-    const { context, coordinator, forwarder } = this.#receivers;
-    const { messages, forwardMessages } = context;
+    const { context, coordinator } = this.#receivers;
     const input = readerOf(batch, 1);
     const relayed: Buffer[] = [];
-    const group: (Replicate | Forward)[] = [];
+    let group: Grouped[] = [];
+    let keyCount = 0;
     let end = 1;
     for (const length of decodeBatchedWrites(input)) {
       const start = end + PART_LENGTH_BYTES;
       end = start + length;
       input.open(batch, start, end);
       const type = input.u8();
-      if (type === MessageType.replicate) {
-        const write = messages.decodeReplicate(input);
-        if (write.epoch <= context.epoch) group.push(write);
-        else this.receive(from, batch.subarray(start, end));
-      } else if (type === MessageType.forward) group.push(forwardMessages.decodeForward(input));
-      else if (type === MessageType.replicated) coordinator.writes.onReplicated(from, messages.decodeReplicated(input));
+      if (type === MessageType.replicated)
+        coordinator.writes.onReplicated(from, context.messages.decodeReplicated(input));
       else if (type === MessageType.relay) relayed.push(batch.subarray(start, end));
       else {
-        // A client must not get its reply before the writes that precede it are stored here.
-        this.#receiveGroup(from, group);
-        if (type === MessageType.forwardReply) forwarder.onForwardReply(from, forwardMessages.decodeReply(input));
-        else this.receive(from, batch.subarray(start, end));
+        const message = this.#decodeGrouped(type, input);
+        if (message === undefined || keyCount + keyCountOf(message) > MAX_EXPECTED) {
+          this.#receiveGroup(from, group);
+          group = [];
+          keyCount = 0;
+        }
+        if (message === undefined) this.receive(from, batch.subarray(start, end));
+        else {
+          group.push(message);
+          keyCount += keyCountOf(message);
+        }
       }
-      if (group.length === MAX_EXPECTED) this.#receiveGroup(from, group);
     }
     this.#receiveGroup(from, group);
     // They may be the records of a transaction.
@@ -245,20 +247,40 @@ export class MessageRouter {
       });
   }
 
-  /** Empties the group. Its keys are usually all of one keyspace. */
-  #receiveGroup(from: Peer, group: (Replicate | Forward)[]): void {
-    if (group.length === 0) return;
-    const { context, forwardServer, replica } = this.#receivers;
-    const prefetcher = context.keyspaces.get(targetOf(group[0]!).db)?.store.prefetcher;
-    prefetcher?.lookAheadOfWrites(group.map(each => targetOf(each).key));
+  /** Undefined for a message that must go through `receive`. */
+  #decodeGrouped(type: number, input: ByteReader): Grouped | undefined {
+    const { messages, forwardMessages, epoch } = this.#receivers.context;
+    if (type === MessageType.forward) return forwardMessages.decodeForward(input);
+    if (type === MessageType.sessionForward) return forwardMessages.decodeSessionForward(input);
+    if (type === MessageType.forwardReply) return forwardMessages.decodeReply(input);
+    if (type === MessageType.sessionForwardReply) return forwardMessages.decodeSessionReply(input);
+    const write = type === MessageType.replicate ? messages.decodeReplicate(input) : undefined;
+    return write !== undefined && write.epoch <= epoch ? write : undefined;
+  }
+
+  /**
+   * Handles the messages in order, so a client gets its reply only when the records that precede it are stored here.
+   * Their keys are usually all of one keyspace.
+   */
+  #receiveGroup(from: Peer, group: readonly Grouped[]): void {
+    const { context, forwarder, forwardServer, replica } = this.#receivers;
+    const targets: { readonly db: number; readonly key: Uint8Array }[] = [];
     for (const each of group) {
-      if ('operations' in each) forwardServer.onForward(from, each);
-      else replica.onReplicate(from, each, prefetcher?.slotOf(each.key) ?? slotOf(each.key));
+      if ('record' in each) targets.push(each);
+      else if ('operations' in each) for (const operation of each.operations) targets.push(operation);
     }
-    group.length = 0;
+    const prefetcher = targets.length > 1 ? context.keyspaces.get(targets[0]!.db)?.store.prefetcher : undefined;
+    prefetcher?.lookAheadOfWrites(targets.map(({ key }) => key));
+    for (const each of group) {
+      if ('record' in each) replica.onReplicate(from, each, prefetcher?.slotOf(each.key) ?? slotOf(each.key));
+      else if ('operations' in each) forwardServer.onForward(from, each);
+      else forwarder.onForwardReply(from, each);
+    }
   }
 }
 
-function targetOf(message: Replicate | Forward): { readonly db: number; readonly key: Uint8Array } {
-  return 'operations' in message ? message.operations[0]! : message;
+type Grouped = Replicate | Forward | ForwardReply;
+
+function keyCountOf(message: Grouped): number {
+  return 'record' in message ? 1 : 'operations' in message ? message.operations.length : 0;
 }

@@ -72,7 +72,8 @@ export class SeenCodec {
 
   readRequirement(input: ByteReader): SessionRequirement {
     const afterStamp = readStamp(input);
-    const holders = Array.from({ length: input.u8() }, () => this.#readActor(input));
+    const holders: ActorIndex[] = [];
+    for (let left = input.u8(); left > 0; left--) holders.push(this.#readActor(input));
     return { afterStamp, holders, minimum: this.readOptional(input) };
   }
 

@@ -77,8 +77,7 @@ export class CatchUp {
   delaysBlindWrites(keyspace: Keyspace, slot: number): boolean {
     // Saves every `SET` a reading of the clock.
     if (keyspace.isSoleReplica) return false;
-    this.#detectStall();
-    return (this.#wasAway || keyspace.policy.coordinator === 'first') && this.ownersToRead(keyspace, slot) !== 'none';
+    return this.ownersToRead(keyspace, slot) !== 'none' && (this.#wasAway || keyspace.policy.coordinator === 'first');
   }
 
   isBehind(keyspace: Keyspace, peer: Peer): boolean {

@@ -3,7 +3,13 @@ import { type KeyOperation, needsNoReplica, onThisClock } from '../../../command
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { bytesTransferredIn } from '../../../lib/transfer-ms.ts';
 import { DetachedValue } from '../../../storage/operations/detached-value.ts';
-import { isFailure, type Outcome, type OutcomeSink, WRITTEN } from '../../../storage/operations/outcome.ts';
+import {
+  type Failure,
+  isFailure,
+  type Outcome,
+  type OutcomeSink,
+  WRITTEN,
+} from '../../../storage/operations/outcome.ts';
 import { MAX_EXPECTED, NO_RECORD } from '../../../storage/record-store.ts';
 import { type Declined, type Forward, maxReplyBytesOf } from '../../wire/forward-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -16,7 +22,7 @@ import { type Forwarder, NOT_SETTLED } from './forwarder.ts';
 import { NO_DISK_SPACE } from './pending-read.ts';
 import { ReplayWindows } from './replay-window.ts';
 import { LARGE_BYTES } from './send-window.ts';
-import { startInSlotOrder } from './slot-order.ts';
+import { SlotOrder } from './slot-order.ts';
 import { UnsentReplies } from './unsent-replies.ts';
 
 /** A message whose operations this node coordinates. */
@@ -108,23 +114,27 @@ export class ForwardServer {
         return this.#decline(from, id, { status: 'declined', reason: NO_DISK_SPACE });
       this.#reply(from, id, outcomes, maxReplyBytesOf(operations.at(-1)!), isRouted, followsLong);
     };
-    startInSlotOrder(operations, (index, done, hasWaited) => {
+    const order: SlotOrder = new SlotOrder(operations, (index, hasWaited) => {
       if (hasWaited) timers.completed(startedMs);
-      else if (index % MAX_EXPECTED === 0 && operations.length > 1)
+      // The router has prefetched the first keys.
+      else if (index > 0 && index % MAX_EXPECTED === 0)
         keyspace.store.prefetcher.lookAheadOfWrites(
           operations.slice(index, index + MAX_EXPECTED).map(({ key }) => key),
         );
       const operation = onThisClock(operations[index]!, aheadMs);
       if (this.#coordinator.trySetForPeer(keyspace, operation)) {
         collect(index, operation.session === undefined ? WRITTEN : this.#outcomeOfLastSet());
-        return done();
+        return order.done(index);
       }
       const complete = (outcome: Outcome): void => {
-        this.#addSeen(keyspace, operation, outcome, withSeen => collect(index, withSeen));
-        done();
+        if (operation.session === undefined || isFailure(outcome) || outcome.seen !== undefined)
+          collect(index, outcome);
+        else this.#addSeen(keyspace, operation, outcome, withSeen => collect(index, withSeen));
+        order.done(index);
       };
       this.#run(keyspace, operation, index, { complete, extendDeadline });
     });
+    order.startAll();
   }
 
   #run(keyspace: Keyspace, operation: KeyOperation, index: number, sink: OutcomeSink): void {
@@ -148,9 +158,12 @@ export class ForwardServer {
    * Adds the version that the remote session has now seen: the local one, or a newer one. An outcome about fields waits
    * until a second owner has them, so that the session can continue if this node fails.
    */
-  #addSeen(keyspace: Keyspace, operation: KeyOperation, outcome: Outcome, done: (outcome: Outcome) => void): void {
-    const { slot, key, session } = operation;
-    if (session === undefined || isFailure(outcome) || outcome.seen !== undefined) return done(outcome);
+  #addSeen(
+    keyspace: Keyspace,
+    { slot, key }: KeyOperation,
+    outcome: Exclude<Outcome, Failure>,
+    done: (outcome: Outcome) => void,
+  ): void {
     const { fieldAcks } = this.#coordinator.writes;
     const others = outcome.status === 'replied' ? outcome.otherKeys : undefined;
     const versions = [{ key }, ...(others ?? [])].map(each => {

@@ -34,7 +34,7 @@ import type { Coordinator } from './coordinator.ts';
 import type { FirstOwners } from './first-owners.ts';
 import { NO_DISK_SPACE } from './pending-read.ts';
 import { NO_LOCAL_REPLICAS } from './replica-selection.ts';
-import { startInSlotOrder } from './slot-order.ts';
+import { SlotOrder } from './slot-order.ts';
 
 interface PendingForward {
   readonly keyspace: Keyspace;
@@ -102,12 +102,17 @@ export class Forwarder {
   }
 
   /** Coordinates the operation, or forwards it. */
-  run(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {
+  run(
+    keyspace: Keyspace,
+    operation: KeyOperation,
+    sink: OutcomeSink,
+    isLocal = this.shouldCoordinate(keyspace, operation),
+  ): void {
     // A node whose disk has failed rejects its clients' writes, even if another replica could take them: it needs an
     // operator.
     const { refusal } = keyspace.durability;
     if (isWrite(operation) && refusal !== undefined) sink.complete({ status: 'refused', error: refusal });
-    else if (!this.shouldCoordinate(keyspace, operation)) this.forward(keyspace, operation, sink);
+    else if (!isLocal) this.forward(keyspace, operation, sink);
     else this.#coordinator.run(keyspace, operation, this.#orElsewhere(keyspace, operation, sink));
   }
 
@@ -117,8 +122,11 @@ export class Forwarder {
    * acknowledged. While its clock is skewed, it issues no timestamps. While its disk is full, it misses records. In
    * these cases it coordinates only if no other replica is in a better state.
    */
-  shouldCoordinate(keyspace: Keyspace, operation: KeyOperation): boolean {
-    const route = this.#firstOwners.routeOf(keyspace, operation);
+  shouldCoordinate(
+    keyspace: Keyspace,
+    operation: KeyOperation,
+    route = this.#firstOwners.routeOf(keyspace, operation),
+  ): boolean {
     if (route !== undefined) return route === this.#context.here;
     const { slot } = operation;
     const cannotTimestamp = isWrite(operation) && this.#context.clock.cannotTimestampReason !== undefined;
@@ -388,13 +396,14 @@ export class Forwarder {
       const only = sinkOf(sink, 0);
       return this.#coordinator.run(keyspace, operation, this.#orElsewhere(keyspace, operation, only));
     }
-    startInSlotOrder(operations, (index, done) => {
+    const order: SlotOrder = new SlotOrder(operations, index => {
       const complete = (outcome: Outcome): void => {
         sinkOf(sink, index).complete(outcome);
-        done();
+        order.done(index);
       };
       this.run(keyspace, operations[index]!, { complete });
     });
+    order.startAll();
   }
 
   #fail(id: number, { operations, sink }: PendingForward, outcome: Outcome): void {

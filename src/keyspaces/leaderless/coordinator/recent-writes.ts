@@ -1,4 +1,5 @@
 import type { ActorIndex } from '../../../cluster/clocks/actors.ts';
+import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import type { StoredRecord } from '../../../storage/records/record.ts';
 import { type KnownVersion, newestStampOf, stampOf } from '../../../storage/records/versions.ts';
 
@@ -21,25 +22,30 @@ export class RecentWrites {
   }
 
   started(record: StoredRecord, id: number): void {
-    this.#ids[stampOf(record) % SIZE] = id;
+    this.#ids[indexOf(stampOf(record))] = id;
   }
 
   /** The id of a write that may be of this version. */
   idOf(version: KnownVersion): number {
-    return this.#ids[newestStampOf(version) % SIZE]!;
+    return this.#ids[indexOf(newestStampOf(version))]!;
   }
 
   /** The record's newest timestamp must be this node's. */
   acknowledged(record: StoredRecord): void {
     const stamp = stampOf(record);
-    this.#stamps[stamp % SIZE] = stamp;
-    this.#marks[stamp % SIZE] = record.counter?.mark ?? 0;
+    this.#stamps[indexOf(stamp)] = stamp;
+    this.#marks[indexOf(stamp)] = record.counter?.mark ?? 0;
   }
 
   isAcknowledged(version: KnownVersion): boolean {
     const { dot, expiryDot = dot, mark = 0 } = version;
     const stamp = newestStampOf(version);
     if (dot.actor !== this.#self || expiryDot.actor !== this.#self) return false;
-    return this.#stamps[stamp % SIZE] === stamp && this.#marks[stamp % SIZE] === mark;
+    return this.#stamps[indexOf(stamp)] === stamp && this.#marks[indexOf(stamp)] === mark;
   }
+}
+
+/** Only the low 32 bits count, because the remainder of a larger number is a slow floating-point operation. */
+function indexOf(stamp: Stamp): number {
+  return (stamp >>> 0) % SIZE;
 }

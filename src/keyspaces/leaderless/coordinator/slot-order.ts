@@ -1,36 +1,36 @@
 import type { KeyOperation } from '../../../commands/core/key-operation.ts';
 
-/**
- * Starts the operations in order, but each only once those before it on its slot have called `done`.
- *
- * @param start is told whether the operation has had to wait.
- */
-export function startInSlotOrder(
-  operations: readonly KeyOperation[],
-  start: (index: number, done: () => void, hasWaited: boolean) => void,
-): void {
-  /** For each slot with an operation in flight, the indexes that wait. */
-  const waiting = new Map<number, number[]>();
-  /** @returns whether it has completed at once. */
-  const startOne = (index: number, hasWaited: boolean): boolean => {
-    let [isStarting, isDone] = [true, false];
-    const done = (): void => {
-      isDone = true;
-      if (!isStarting) resume(operations[index]!.slot);
-    };
-    start(index, done, hasWaited);
-    isStarting = false;
-    return isDone;
-  };
-  const resume = (slot: number): void => {
-    const queue = waiting.get(slot)!;
-    for (let next = queue.shift(); next !== undefined; next = queue.shift()) if (!startOne(next, true)) return;
-    waiting.delete(slot);
-  };
-  for (let index = 0; index < operations.length; index++) {
-    const { slot } = operations[index]!;
-    const queue = waiting.size === 0 ? undefined : waiting.get(slot);
-    if (queue !== undefined) queue.push(index);
-    else if (!startOne(index, false)) waiting.set(slot, []);
+/** Starts the operations of a run in order, but each only once those before it on its slot are done. */
+export class SlotOrder {
+  readonly #operations: readonly KeyOperation[];
+  readonly #start: (index: number, hasWaited: boolean) => void;
+  /** For each operation that `startAll` has reached. A run is so short that searching it costs less than a `Map`. */
+  readonly #isDone: boolean[] = [];
+
+  constructor(operations: readonly KeyOperation[], start: (index: number, hasWaited: boolean) => void) {
+    this.#operations = operations;
+    this.#start = start;
+  }
+
+  startAll(): void {
+    for (let index = 0; index < this.#operations.length; index++) {
+      this.#isDone.push(false);
+      if (!this.#mustWait(index)) this.#start(index, false);
+    }
+  }
+
+  /** Starts the next operation on the same slot, if one is waiting. */
+  done(index: number): void {
+    const { slot } = this.#operations[index]!;
+    this.#isDone[index] = true;
+    for (let next = index + 1; next < this.#isDone.length; next++)
+      if (this.#operations[next]!.slot === slot) return this.#start(next, true);
+  }
+
+  #mustWait(index: number): boolean {
+    const { slot } = this.#operations[index]!;
+    for (let earlier = index - 1; earlier >= 0; earlier--)
+      if (!this.#isDone[earlier] && this.#operations[earlier]!.slot === slot) return true;
+    return false;
   }
 }

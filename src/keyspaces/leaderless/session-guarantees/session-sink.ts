@@ -1,6 +1,5 @@
 import type { KeyOperation } from '../../../commands/core/key-operation.ts';
-import { isFailure, type Outcome, type OutcomeSink } from '../../../storage/operations/outcome.ts';
-import type { SeenVersion } from '../../../storage/records/seen-version.ts';
+import { isFailure, type Outcome, type OutcomeSink, type Seen } from '../../../storage/operations/outcome.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { LeaderlessSession } from './leaderless-session.ts';
 
@@ -11,26 +10,29 @@ import type { LeaderlessSession } from './leaderless-session.ts';
 export class SessionSink implements OutcomeSink {
   readonly #keyspace: Keyspace;
   readonly #operation: KeyOperation;
+  /** Of the operation's key. The store still has it cached when the operation starts. */
+  readonly #hash: number;
   readonly #session: LeaderlessSession;
   readonly #sink: OutcomeSink;
 
   constructor(keyspace: Keyspace, operation: KeyOperation, session: LeaderlessSession, sink: OutcomeSink) {
     this.#keyspace = keyspace;
     this.#operation = operation;
+    this.#hash = keyspace.store.hashOf(operation.key);
     this.#session = session;
     this.#sink = sink;
   }
 
   complete(outcome: Outcome): void {
-    if (!isFailure(outcome)) this.#record(this.#operation.key, outcome.seen);
-    if (outcome.status === 'replied') for (const { key, seen } of outcome.otherKeys ?? []) this.#record(key, seen);
+    if (!isFailure(outcome)) this.#record(this.#operation.key, this.#hash, outcome.seen);
+    if (outcome.status === 'replied')
+      for (const { key, seen } of outcome.otherKeys ?? []) this.#record(key, this.#keyspace.store.hashOf(key), seen);
     this.#sink.complete(outcome);
   }
 
   /** @param elsewhere the version that a remote coordinator reported; undefined if this node ran the operation. */
-  #record(key: Uint8Array, elsewhere: { readonly version: SeenVersion | undefined } | undefined): void {
+  #record(key: Uint8Array, hash: number, elsewhere: Seen | undefined): void {
     const { slot } = this.#operation;
-    const hash = this.#keyspace.store.hashOf(key);
     if (elsewhere !== undefined) {
       this.#session.servedElsewhere(slot, hash);
       return this.#session.recordRemote(slot, hash, elsewhere.version);
