@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isDnsName, isLoopback, isWildcard, parseAddress, parseHost, parsePort } from '../../src/config/address.ts';
 import { formatAddress } from '../../src/lib/ports/outbox.ts';
@@ -19,13 +19,13 @@ describe('an address', () => {
     text => expect(parseAddress(text)).toBeUndefined(),
   );
 
-  it('is parsed back from its formatted text', () => {
+  it('is parsed back from its formatted text', async () => {
     const host = fc.oneof(
       fc.ipV4(),
       fc.ipV6().map(text => parseHost(text)!),
       fc.domain(),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(host, fc.integer({ min: 1, max: 65_535 }), (name, port) => {
         expect(parseAddress(formatAddress({ host: name, port }))).toEqual({ host: name, port });
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { stringify } from 'yaml';
 import { ConfigError } from '../../src/config/config.ts';
@@ -99,7 +99,7 @@ describe('policy: quorum', () => {
     ]);
   });
 
-  it('accepts exactly the R and W for which any two quorums have a replica in common, for every number of replicas', () => {
+  it('accepts exactly the R and W for which any two quorums have a replica in common, for every number of replicas', async () => {
     type Global = Exclude<ReplicaCount, `local-${string}`>;
     const level = fc.constantFrom<Global>('one', 'quorum', 'all', 1, 2, 3, 4, 5);
     const count = (of: Global, n: number) => {
@@ -112,7 +112,7 @@ describe('policy: quorum', () => {
       );
     };
     const meet = (as: number[], bs: number[]) => as.every(a => bs.every(b => (a & b) !== 0));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 5 }), level, level, (replicas, read, write) => {
         fc.pre((typeof read !== 'number' || read <= replicas) && (typeof write !== 'number' || write <= replicas));
         const sizes = Array.from({ length: replicas }, (_, index) => index + 1);

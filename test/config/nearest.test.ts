@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { editDistance, nearest } from '../../src/config/nearest.ts';
 
@@ -16,9 +16,9 @@ function slowDistance(a: string, b: string): number {
   return Math.min(...choices);
 }
 
-it('counts inserted, deleted, replaced and swapped letters', () => {
+it('counts inserted, deleted, replaced and swapped letters', async () => {
   const word = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), maxLength: 5 });
-  fc.assert(fc.property(word, word, (a, b) => editDistance(a, b) === slowDistance(a, b)));
+  await fc.assert(fc.property(word, word, (a, b) => editDistance(a, b) === slowDistance(a, b)));
 });
 
 it('finds the key that was probably meant, or none if none is close', () => {

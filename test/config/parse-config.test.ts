@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { stringify } from 'yaml';
 import { type Config, ConfigError } from '../../src/config/config.ts';
@@ -254,10 +254,10 @@ describe('precedence', () => {
     expect(byFlags).toMatchObject({ weight: 2.5, 'request-timeout': 2000, maxmemory: 1024 ** 3, expectNodes: 3 });
   });
 
-  it('equals a lookup that tries the sources in turn', SLOW, () => {
+  it('equals a lookup that tries the sources in turn', SLOW, async () => {
     const names = ['port', 'maxclients', 'pending-limit', 'zone'] as const;
     const source = fc.dictionary(fc.constantFrom(...names), fc.integer({ min: 1, max: 9999 }).map(String));
-    fc.assert(
+    await fc.assert(
       fc.property(source, source, source, (flags, variables, file) => {
         const env = Object.fromEntries(
           Object.entries(variables).map(([name, value]) => [`COTERIE_${name.toUpperCase().replace('-', '_')}`, value]),
@@ -528,7 +528,7 @@ describe('settings that contradict each other', () => {
   });
 });
 
-it('any text as a file, a flag or a variable gives a configuration, or problems in one line each', SLOW, () => {
+it('any text as a file, a flag or a variable gives a configuration, or problems in one line each', SLOW, async () => {
   const names = Object.keys(configSchema.shape);
   const value = fc.oneof(fc.jsonValue(), fc.string(), fc.constantFrom('1', 'yes', '0.0.0.0', '512mb', '10s', 'a:1'));
   const file = fc.oneof(
@@ -536,7 +536,7 @@ it('any text as a file, a flag or a variable gives a configuration, or problems 
     fc.dictionary(fc.oneof(fc.constantFrom(...names), fc.string()), value, { maxKeys: 5 }).map(map => stringify(map)),
   );
   const texts = fc.dictionary(fc.constantFrom(...names), fc.string(), { maxKeys: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(file, texts, texts, (text, flags, variables) => {
       const env = Object.fromEntries(
         Object.entries(variables).map(([name, entry]) => [`COTERIE_${name.toUpperCase()}`, entry]),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { parseDirectives } from '../../src/config/redis/directive-syntax.ts';
 import { rewriteDirectives } from '../../src/config/redis/rewrite.ts';
@@ -23,8 +23,8 @@ it('a directive that is new, or that an include could override, goes to the end,
   ]);
 });
 
-it('any value is read back as it was written', SLOW, () => {
-  fc.assert(
+it('any value is read back as it was written', SLOW, async () => {
+  await fc.assert(
     fc.property(fc.array(fc.oneof(fc.string(), fc.string({ unit: 'binary' })), { minLength: 1 }), args => {
       expect(parseDirectives(rewrite('', { dir: [args] }), 'redis.conf')).toMatchObject([{ name: 'dir', args }]);
     }),

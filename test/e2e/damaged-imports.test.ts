@@ -1,6 +1,6 @@
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RdbFileOutput } from '../../src/protocol/rdb/file-output.ts';
@@ -105,7 +105,7 @@ describe.each(Object.entries(FORMATS))('The import of %s', (_, files) => {
   });
 
   it.each(DAMAGES)('that $name has every key before the damage', SLOW, ({ isExact, apply }) => {
-    const property = fc.asyncProperty(fc.noBias(fc.nat(items.length - 1)), fc.nat(), async (index, within) => {
+    const property = fc.property(fc.noBias(fc.nat(items.length - 1)), fc.nat(), async (index, within) => {
       const { name, start, end } = items[index]!;
       const at = start + (within % (end - start));
       const { stderr } = await importing(write(files, name, bytes => apply(bytes, at)));

@@ -1,16 +1,16 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { bitsIn, bitsInBytes, indexOfOther } from '../../src/lib/bits.ts';
 
 const onesIn = (text: string): number => text.replaceAll('0', '').length;
 
-it('The set bits of a word are counted, whatever its sign', () => {
-  fc.assert(fc.property(fc.integer(), word => bitsIn(word) === onesIn((word >>> 0).toString(2))));
+it('The set bits of a word are counted, whatever its sign', async () => {
+  await fc.assert(fc.property(fc.integer(), word => bitsIn(word) === onesIn((word >>> 0).toString(2))));
 });
 
-it('The set bits of some bytes are counted, wherever they lie in memory', () => {
+it('The set bits of some bytes are counted, wherever they lie in memory', async () => {
   const parts = fc.tuple(fc.uint8Array({ maxLength: 40 }), fc.nat(20), fc.nat(20));
-  fc.assert(
+  await fc.assert(
     fc.property(parts, ([bytes, start, length]) => {
       const [from, to] = [Math.min(start, bytes.length), Math.min(start + length, bytes.length)];
       const text = [...bytes.subarray(from, to)].map(byte => byte.toString(2)).join('');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, MalformedMessageError } from '../../src/lib/byte-reader.ts';
 import { ByteWriter } from '../../src/lib/byte-writer.ts';
@@ -34,8 +34,8 @@ describe('ByteReader and ByteWriter', () => {
     expect(() => input.copy(2, target, 0)).toThrow(MalformedMessageError);
   });
 
-  it('read what was written, and refuse every message that ends too early', () => {
-    fc.assert(
+  it('read what was written, and refuse every message that ends too early', async () => {
+    await fc.assert(
       fc.property(fc.array(field, { minLength: 1, maxLength: 12 }), fc.nat(), (fields, cut) => {
         const out = new ByteWriter(16);
         for (const each of fields) write(out, each);
@@ -85,8 +85,8 @@ describe('ByteReader and ByteWriter', () => {
 });
 
 describe('slots', () => {
-  it('come from the checksum that is computed bit by bit, for any part of a key', () => {
-    fc.assert(
+  it('come from the checksum that is computed bit by bit, for any part of a key', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 30, size: 'max' }), fc.nat(5), fc.nat(5), (bytes, start, cut) => {
         const end = Math.max(0, bytes.length - cut);
         let crc = 0;
@@ -99,8 +99,8 @@ describe('slots', () => {
     );
   });
 
-  it('come from the first hash tag, wherever the braces are', () => {
-    fc.assert(
+  it('come from the first hash tag, wherever the braces are', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: fc.constantFrom(...'{}abcdef'), maxLength: 14, size: 'max' }), key => {
         const hashed = /^[^{]*\{([^}]+)\}/.exec(key)?.[1] ?? key;
         expect(slotOf(Buffer.from(key))).toBe(crc16(Buffer.from(hashed)) & 16_383);
@@ -118,9 +118,9 @@ describe('slots', () => {
 });
 
 describe('equalsInConstantTime', () => {
-  it('is true for equal bytes and no others', () => {
+  it('is true for equal bytes and no others', async () => {
     const bytes = fc.uint8Array({ maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, bytes, (a, b) => {
         expect(equalsInConstantTime(a, a.slice())).toBe(true);
         expect(equalsInConstantTime(a, b)).toBe(Buffer.from(a).equals(b));

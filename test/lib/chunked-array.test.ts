@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ChunkedDoubles, NumberList } from '../../src/lib/chunked-array.ts';
 
-test('a chunked array equals a Map with the default 0, and its clone is independent', () => {
+test('a chunked array equals a Map with the default 0, and its clone is independent', async () => {
   const anIndex = fc.oneof(fc.nat(200), fc.integer({ min: 2 ** 32 - 100, max: 2 ** 32 - 1 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(anIndex, fc.nat())), additions => {
       const [array, model] = [new ChunkedDoubles(), new Map<number, number>()];
       for (const [index, value] of additions) {

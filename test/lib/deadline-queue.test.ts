@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import { Actors } from '../../src/cluster/clocks/actors.ts';
 import { firstOperationId } from '../../src/keyspaces/operation-id.ts';
@@ -46,14 +46,14 @@ describe('A deadline queue', () => {
   });
 });
 
-test('a deadline queue equals a list, while some operations wait much longer than others', () => {
+test('a deadline queue equals a list, while some operations wait much longer than others', async () => {
   const aStep = fc.oneof(
     { weight: 3, arbitrary: fc.record({ add: fc.integer({ min: 1, max: 40 }) }) },
     { weight: 2, arbitrary: fc.record({ removeNewest: fc.integer({ min: 1, max: 40 }) }) },
     { weight: 1, arbitrary: fc.record({ remove: fc.nat() }) },
     { weight: 1, arbitrary: fc.record({ take: fc.integer({ min: 1, max: 40 }) }) },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(aStep, { maxLength: 200 }), steps => {
       const queue = new DeadlineQueue<{ startedMs: number }>(5);
       const waiting: number[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseDuration, parseSize } from '../../src/lib/units.ts';
 
@@ -22,8 +22,8 @@ describe('a size', () => {
     text => expect(parseSize(text)).toBeUndefined(),
   );
 
-  it('is a safe integer or undefined for any text', () => {
-    fc.assert(
+  it('is a safe integer or undefined for any text', async () => {
+    await fc.assert(
       fc.property(fc.string(), text => {
         const bytes = parseSize(text);
         return bytes === undefined || (Number.isSafeInteger(bytes) && bytes >= 0);

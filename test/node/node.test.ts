@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MalformedMessageError } from '../../src/lib/byte-reader.ts';
 import type { PeerIdentity } from '../../src/lib/ports/outbox.ts';
@@ -318,11 +318,11 @@ describe('A node', () => {
 });
 
 describe('A malformed message', () => {
-  it('of any type does not throw, and the node keeps serving', SLOW, () => {
+  it('of any type does not throw, and the node keeps serving', SLOW, async () => {
     const nodes = three();
     const node = nodes.nodes.get('n1')!;
     const message = fc.tuple(fc.nat(12), fc.uint8Array({ maxLength: 80 }));
-    fc.assert(
+    await fc.assert(
       fc.property(message, ([type, rest]) => {
         node.receive('n2', Buffer.of(type, ...rest));
         node.receive('n2', Buffer.from(rest));
@@ -338,7 +338,7 @@ describe('A malformed message', () => {
     expect(redis.output()).toBe('+OK\r\n$5\r\nworks\r\n');
   });
 
-  it('that is a valid one with a few bytes changed does not throw either', SLOW, () => {
+  it('that is a valid one with a few bytes changed does not throw either', SLOW, async () => {
     const nodes = three();
     const kept: Envelope[] = [];
     nodes.lost = envelope => {
@@ -364,7 +364,7 @@ describe('A malformed message', () => {
       fc.nat(kept.length - 1),
       fc.array(fc.tuple(fc.nat(400), fc.nat(255)), { minLength: 1, maxLength: 3 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(damage, ([which, changes]) => {
         const bytes = Buffer.from(kept[which]!.bytes);
         // The upper half of each f64 stays as it is, because timestamps in the far future would be quarantined.
@@ -376,17 +376,17 @@ describe('A malformed message', () => {
     );
   });
 
-  it('is not a control message if it is anything but [kind, message] of a known form', () => {
+  it('is not a control message if it is anything but [kind, message] of a known form', async () => {
     const nonsense = fc.oneof(
       fc.anything(),
       fc.tuple(fc.constantFrom('swim', 'founding', 'explain', 'clients', 'drill', 'setting', 'x'), fc.anything()),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), bytes => {
         expect(decodeControl(Buffer.of(0, ...bytes))).toBeUndefined();
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(nonsense, value => {
         const [kind, message] = Array.isArray(value) ? value : ['explain', value];
         let head: Buffer;

@@ -90,7 +90,7 @@ async function countVisits(url: string): Promise<unknown> {
 }
 
 async function useKeyv(url: string): Promise<unknown> {
-  const keyv = new Keyv({ store: new KeyvRedis(url), namespace: 'keyv', throwOnErrors: true });
+  const keyv = new Keyv({ store: new KeyvRedis(url), namespace: 'keyv' });
   await keyv.set('a', { nested: [1, 'ü'] }, 60_000);
   await keyv.setMany([
     { key: 'b', value: 2 },
@@ -99,7 +99,7 @@ async function useKeyv(url: string): Promise<unknown> {
   const values = await keyv.getMany(['a', 'b', 'c', 'none']);
   const deleted = [await keyv.delete('a'), await keyv.delete('none')];
   const entries: unknown[] = [];
-  for await (const entry of keyv.iterator!('keyv')) entries.push(entry);
+  for await (const entry of keyv.iterator()) entries.push(entry);
   await keyv.clear();
   const after = await keyv.get('b');
   await keyv.disconnect();
@@ -107,7 +107,8 @@ async function useKeyv(url: string): Promise<unknown> {
 }
 
 async function useCacheManager(url: string): Promise<unknown> {
-  const cache = createCache({ stores: [new Keyv({ store: new KeyvRedis(url), throwOnErrors: true })] });
+  // cache-manager works with Keyv 6, but declares the types of Keyv 5.
+  const cache = createCache({ stores: [new Keyv({ store: new KeyvRedis(url) }) as never] });
   let computed = 0;
   const compute = async (): Promise<number> => ++computed;
   const wrapped = [await cache.wrap('once', compute, 60_000), await cache.wrap('once', compute, 60_000)];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { parseExpression } from '../../src/search/expression/parse-expression.ts';
 import { mapText } from '../../src/search/text/unicode.ts';
@@ -11,8 +11,8 @@ function evaluate(expression: string, a: string, b = ''): Value {
 const textOf = (...units: readonly string[]): fc.Arbitrary<string> =>
   fc.string({ unit: fc.constantFrom(...units), maxLength: 30, size: 'max' });
 
-it('contains counts each position at which the part begins', () => {
-  fc.assert(
+it('contains counts each position at which the part begins', async () => {
+  await fc.assert(
     fc.property(textOf('a', 'ab'), textOf('a', 'ab'), fc.nat(7), (whole, other, length) => {
       const part = other.slice(0, length);
       expect(evaluate('contains(@a, @b)', whole, part)).toBe(
@@ -38,8 +38,10 @@ it.for<readonly [string, readonly string[], (text: string) => Value]>([
   ],
   ['format(@a)', ['%%', 's', '\xff'], text => text.replaceAll('%%', '%')],
   ['upper(@a)', [...'aZ{\xc3', '\xc3\x9f', '\xef\xbf\xbd'], text => mapText(text, each => each.toUpperCase())],
-])('%s equals a simple implementation', ([expression, units, expected]) => {
-  fc.assert(fc.property(textOf(...units), text => void expect(evaluate(expression, text)).toEqual(expected(text))));
+])('%s equals a simple implementation', async ([expression, units, expected]) => {
+  await fc.assert(
+    fc.property(textOf(...units), text => void expect(evaluate(expression, text)).toEqual(expected(text))),
+  );
 });
 
 it('parsetime matches the longest pattern at the start of a long text', () => {

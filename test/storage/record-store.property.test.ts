@@ -1,5 +1,5 @@
 // @module-tag slow
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SLOT_COUNT } from '../../src/protocol/redis/slots.ts';
 import { RecordStore } from '../../src/storage/record-store.ts';
@@ -204,8 +204,8 @@ class Pair {
   }
 }
 
-test('the store equals a Map under mergeRecords after any writes, merges, expiries, removals and moves', () => {
-  fc.assert(
+test('the store equals a Map under mergeRecords after any writes, merges, expiries, removals and moves', async () => {
+  await fc.assert(
     fc.property(fc.boolean(), fc.array(aCommand, { maxLength: 120, size: 'max' }), (weak, commands) => {
       const pair = new Pair(weak);
       for (const command of commands) pair.run(command);
@@ -222,12 +222,12 @@ test('the store equals a Map under mergeRecords after any writes, merges, expiri
   );
 });
 
-test('two stores that saw the same records in different orders are equal, and so are their digests', () => {
+test('two stores that saw the same records in different orders are equal, and so are their digests', async () => {
   const someRecords = fc.array(fc.record({ key: fc.nat(5), record: aRecord }), { maxLength: 60 });
   const orders = someRecords.chain(records =>
     fc.tuple(fc.constant(records), fc.shuffledSubarray([...records, ...records], { minLength: records.length * 2 })),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(orders, ([records, shuffled]) => {
       const [a, b] = [new Pair(false), new Pair(false)];
       for (const { key, record } of records) a.store.merge(...a.at(key), record);
@@ -245,8 +245,8 @@ test('two stores that saw the same records in different orders are equal, and so
   );
 });
 
-test('a store that lacks one dot of another has a different digest', () => {
-  fc.assert(
+test('a store that lacks one dot of another has a different digest', async () => {
+  await fc.assert(
     fc.property(fc.array(aRecord, { minLength: 1 }), fc.nat(), (records, pick) => {
       const [a, b] = [new Pair(false), new Pair(false)];
       records.forEach((record, i) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isLong } from './long.ts';
 
 // Without a seed fast-check takes a new one each time, and a commit could pass once and fail the next time.

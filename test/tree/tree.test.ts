@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SLOW } from '../support/long.ts';
 import {
@@ -83,6 +83,15 @@ describe('The tree', () => {
     const page = readFileSync(new URL('../docs/ARCHITECTURE.md', SRC), 'utf8');
     const paths = [...page.matchAll(/`([^` ]+(?:\.ts|\/))`/g)].map(([, path]) => path!);
     expect(paths.filter(path => !existsSync(new URL(path, SRC)))).toEqual(['src/']);
+  });
+
+  it('awaits each property test, which would otherwise pass before it has run', () => {
+    const tests = new URL('../', import.meta.url);
+    const files = globSync('**/*.ts', { cwd: tests, exclude: ['programs/applications'] });
+    const isUnawaited = (path: string) =>
+      /(?<!(?:await|return|=>)\s+)fc\.assert\(/.test(readFileSync(new URL(path, tests), 'utf8'));
+    expect(files.length).toBeGreaterThan(100);
+    expect(files.filter(isUnawaited)).toEqual([]);
   });
 
   it('rounds durations in messages to whole milliseconds', () => {

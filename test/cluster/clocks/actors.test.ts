@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { nodeOfActor } from '../../../src/lib/identifier.ts';
 
 const someNames = fc.uniqueArray(fc.string({ maxLength: 30 }), { minLength: 1, maxLength: 20 });
 
-test('an actor has one index, and the index names the actor', () => {
-  fc.assert(
+test('an actor has one index, and the index names the actor', async () => {
+  await fc.assert(
     fc.property(someNames, names => {
       const actors = new Actors();
       const indexes = names.map(name => actors.intern(name));
@@ -17,8 +17,8 @@ test('an actor has one index, and the index names the actor', () => {
   );
 });
 
-test('order and digest word depend on the actor alone, not on when a process first saw it', () => {
-  fc.assert(
+test('order and digest word depend on the actor alone, not on when a process first saw it', async () => {
+  await fc.assert(
     fc.property(someNames, names => {
       const here = new Actors();
       const there = new Actors();

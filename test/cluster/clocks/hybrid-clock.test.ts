@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   HybridClock,
@@ -11,8 +11,8 @@ import {
 
 const aWallMs = fc.integer({ min: STAMP_EPOCH_MS, max: STAMP_EPOCH_MS + 10_000_000 });
 
-test('a timestamp encodes the millisecond in which it was issued', () => {
-  fc.assert(
+test('a timestamp encodes the millisecond in which it was issued', async () => {
+  await fc.assert(
     fc.property(aWallMs, wallMs => {
       expect(wallMsOf(stampAt(wallMs))).toBe(wallMs);
       expect(wallMsOf(stampAt(wallMs) + 4095)).toBe(wallMs);
@@ -30,12 +30,12 @@ test("a clock before the epoch issues the epoch's timestamps", () => {
   expect(new HybridClock().next(0)).toBe(NO_STAMP + 1);
 });
 
-test('every timestamp is greater than all that the clock issued or observed before, whatever the wall clock shows', () => {
+test('every timestamp is greater than all that the clock issued or observed before, whatever the wall clock shows', async () => {
   const step = fc.oneof(
     fc.record({ kind: fc.constant('next' as const), wallMs: aWallMs }),
     fc.record({ kind: fc.constant('observe' as const), wallMs: aWallMs }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 50 }), steps => {
       const clock = new HybridClock();
       let greatest = NO_STAMP;

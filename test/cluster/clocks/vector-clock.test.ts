@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { EMPTY_VECTOR, joinVectors, type VersionVector, withDot } from '../../../src/cluster/clocks/vector-clock.ts';
 
@@ -14,8 +14,8 @@ const sorted = (vector: VersionVector) => [...vector].sort(([a], [b]) => a - b);
  */
 const covers = (vector: VersionVector, actor: number, stamp: number) => (vector.get(actor) ?? 0) >= stamp;
 
-test('a join covers what either vector covers, and nothing else', () => {
-  fc.assert(
+test('a join covers what either vector covers, and nothing else', async () => {
+  await fc.assert(
     fc.property(aVector, aVector, (a, b) => {
       const joined = joinVectors(a, b);
       for (let actor = 0; actor <= 5; actor++) {
@@ -28,8 +28,8 @@ test('a join covers what either vector covers, and nothing else', () => {
   );
 });
 
-test('join is commutative, associative and idempotent', () => {
-  fc.assert(
+test('join is commutative, associative and idempotent', async () => {
+  await fc.assert(
     fc.property(aVector, aVector, aVector, (a, b, c) => {
       expect(sorted(joinVectors(a, b))).toEqual(sorted(joinVectors(b, a)));
       expect(sorted(joinVectors(joinVectors(a, b), c))).toEqual(sorted(joinVectors(a, joinVectors(b, c))));
@@ -39,16 +39,16 @@ test('join is commutative, associative and idempotent', () => {
   );
 });
 
-test('a vector covers a dot once it is added, and a lower timestamp of the same actor changes nothing', () => {
-  fc.assert(
+test('a vector covers a dot once it is added, and a lower timestamp of the same actor changes nothing', async () => {
+  await fc.assert(
     fc.property(aVector, fc.nat(5), fc.integer({ min: 1, max: 20 }), (vector, actor, stamp) => {
       expect(sorted(withDot(vector, actor, stamp))).toEqual(sorted(joinVectors(vector, new Map([[actor, stamp]]))));
     }),
   );
 });
 
-test('vectors are immutable: joining does not change the operands', () => {
-  fc.assert(
+test('vectors are immutable: joining does not change the operands', async () => {
+  await fc.assert(
     fc.property(aVector, aVector, (a, b) => {
       const [before, other] = [sorted(a), sorted(b)];
       joinVectors(a, b);

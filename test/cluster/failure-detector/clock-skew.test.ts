@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ClockSkewDetector } from '../../../src/cluster/failure-detector/clock-skew.ts';
 
@@ -28,8 +28,8 @@ describe('A node', () => {
     }
   });
 
-  it('never reports a correct clock as skewed while at least half of the other clocks are correct, however wrong the rest are', () => {
-    fc.assert(
+  it('never reports a correct clock as skewed while at least half of the other clocks are correct, however wrong the rest are', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: -500, max: 500 }), { minLength: 2, maxLength: 20 }),
         fc.array(fc.integer({ min: -HOUR_MS, max: HOUR_MS }), { maxLength: 20 }),

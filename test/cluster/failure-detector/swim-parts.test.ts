@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LocalHealth } from '../../../src/cluster/failure-detector/local-health.ts';
 import {
@@ -142,8 +142,8 @@ const anyState: fc.Arbitrary<MemberState> = fc
   .map(fields => ({ name: 'n', identity: identityOf('n', fields.actor), ...fields }));
 
 describe('The states of a member', () => {
-  it('are totally ordered', () => {
-    fc.assert(
+  it('are totally ordered', async () => {
+    await fc.assert(
       fc.property(anyState, anyState, anyState, (a, b, c) => {
         expect(Math.sign(compareMembers(a, b))).toBe(-Math.sign(compareMembers(b, a)) + 0);
         if (compareMembers(a, b) <= 0 && compareMembers(b, c) <= 0) expect(compareMembers(a, c)).toBeLessThanOrEqual(0);
@@ -151,8 +151,8 @@ describe('The states of a member', () => {
     );
   });
 
-  it('are decoded from a rumor as they were encoded', () => {
-    fc.assert(
+  it('are decoded from a rumor as they were encoded', async () => {
+    await fc.assert(
       fc.property(anyState, member => {
         const { clusterId } = member.identity;
         const message = { type: 'gossip', rumours: [rumorOf(member, ['w'])] };
@@ -234,8 +234,8 @@ describe('A SWIM message', () => {
     for (const value of garbage) expect(parseSwimMessage(value), JSON.stringify(value)).toBeUndefined();
   });
 
-  it('can be any value without making the parser throw', () => {
-    fc.assert(
+  it('can be any value without making the parser throw', async () => {
+    await fc.assert(
       fc.property(
         fc.anything(),
         fc.constantFrom('ping', 'ack', 'ping-req', 'nack', 'gossip', 'sync', 'state'),

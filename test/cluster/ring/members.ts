@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Ring, RingMember } from '../../../src/cluster/ring/ring.ts';
 import { SLOT_COUNT } from '../../../src/protocol/redis/slots.ts';
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { PreferenceTable } from '../../../src/cluster/ring/preference-table.ts';
 import { Ring } from '../../../src/cluster/ring/ring.ts';
@@ -59,8 +59,8 @@ test('a table built in steps equals one built at once, and concurrent builders s
 });
 
 describe('slot ranges', () => {
-  test('cover every slot once, in order, and adjacent ranges have different lists', SLOW, () => {
-    fc.assert(
+  test('cover every slot once, in order, and adjacent ranges have different lists', SLOW, async () => {
+    await fc.assert(
       fc.property(aMemberList, aTokenNumber, fc.integer({ min: 1, max: 5 }), (list, tokens, n) => {
         const ring = new Ring(list, { tokens });
         const ranges = ring.slotRanges(n);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Ring, type RingMember } from '../../../src/cluster/ring/ring.ts';
 import { SLOT_COUNT } from '../../../src/protocol/redis/slots.ts';
@@ -21,8 +21,8 @@ describe('a join or a leave', () => {
   test(
     'changes the replicas of a slot only by that member, in exchange for one other if the list is full',
     SLOW,
-    () => {
-      fc.assert(
+    async () => {
+      await fc.assert(
         fc.property(aChange, aTokenNumber, aSlot, fc.integer({ min: 1, max: 9 }), (change, tokens, slot, n) => {
           const withIt = namesAt(new Ring(change.full, { tokens }), slot, n);
           const withoutIt = namesAt(new Ring(change.rest, { tokens }), slot, n);
@@ -35,8 +35,8 @@ describe('a join or a leave', () => {
     },
   );
 
-  test("does not change a slot's list, order included, if the member is not on it", SLOW, () => {
-    fc.assert(
+  test("does not change a slot's list, order included, if the member is not on it", SLOW, async () => {
+    await fc.assert(
       fc.property(aChange, aTokenNumber, aSlot, fc.integer({ min: 1, max: 9 }), (change, tokens, slot, n) => {
         const withIt = namesAt(new Ring(change.full, { tokens }), slot, n);
         if (withIt.includes(change.changed)) return;
@@ -58,26 +58,30 @@ describe('a join or a leave', () => {
     }
   });
 
-  test('keeps the order of the other members if all are in one zone, or no two on the list share one', SLOW, () => {
-    const inOneZone = (list: readonly RingMember[]) => list.map(each => ({ ...each, zone: '' }));
-    const inTheirOwn = (list: readonly RingMember[]) => list.map(each => ({ ...each, zone: each.name }));
-    fc.assert(
-      fc.property(
-        aChange,
-        aTokenNumber,
-        aSlot,
-        fc.integer({ min: 1, max: 9 }),
-        fc.constantFrom(inOneZone, inTheirOwn),
-        (change, tokens, slot, n, zoned) => {
-          const withIt = namesAt(new Ring(zoned(change.full), { tokens }), slot, n);
-          const withoutIt = namesAt(new Ring(zoned(change.rest), { tokens }), slot, n);
-          expect(withIt.filter(name => withoutIt.includes(name))).toEqual(
-            withoutIt.filter(name => withIt.includes(name)),
-          );
-        },
-      ),
-    );
-  });
+  test(
+    'keeps the order of the other members if all are in one zone, or no two on the list share one',
+    SLOW,
+    async () => {
+      const inOneZone = (list: readonly RingMember[]) => list.map(each => ({ ...each, zone: '' }));
+      const inTheirOwn = (list: readonly RingMember[]) => list.map(each => ({ ...each, zone: each.name }));
+      await fc.assert(
+        fc.property(
+          aChange,
+          aTokenNumber,
+          aSlot,
+          fc.integer({ min: 1, max: 9 }),
+          fc.constantFrom(inOneZone, inTheirOwn),
+          (change, tokens, slot, n, zoned) => {
+            const withIt = namesAt(new Ring(zoned(change.full), { tokens }), slot, n);
+            const withoutIt = namesAt(new Ring(zoned(change.rest), { tokens }), slot, n);
+            expect(withIt.filter(name => withoutIt.includes(name))).toEqual(
+              withoutIt.filter(name => withIt.includes(name)),
+            );
+          },
+        ),
+      );
+    },
+  );
 
   test('moves only the replicas that the new member gets', () => {
     const [ring, grown] = [new Ring(members(10)), new Ring(members(11))];
@@ -95,8 +99,8 @@ describe('a join or a leave', () => {
 });
 
 describe('a growing weight', () => {
-  test('moves slots to its member, and no replica between the others', SLOW, () => {
-    fc.assert(
+  test('moves slots to its member, and no replica between the others', SLOW, async () => {
+    await fc.assert(
       fc.property(aChange, aTokenNumber, aSlot, fc.integer({ min: 1, max: 9 }), (change, tokens, slot, n) => {
         const heavier = change.full.map(each =>
           each.name === change.changed ? { ...each, weight: each.weight * 2 } : each,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Ring, type RingMember } from '../../../src/cluster/ring/ring.ts';
 import { SLOT_COUNT } from '../../../src/protocol/redis/slots.ts';
@@ -7,25 +7,31 @@ import { aMemberList, aSlot, aTokenNumber, member, namesAt } from './members.ts'
 import { referenceReplicas } from './reference-ring.ts';
 
 describe('a ring', () => {
-  test('lists for each region what a ring of that region alone lists', () => {
+  test('lists for each region what a ring of that region alone lists', async () => {
     const aRegion = fc.constantFrom('a', 'b', 'c');
-    fc.assert(
-      fc.property(aMemberList, fc.infiniteStream(aRegion), aSlot, fc.nat(5), (list, regions, slot, n) => {
-        const members = list.map(each => ({ ...each, region: regions.next().value }));
-        const alone = (region: string): Ring =>
-          new Ring(
-            members.filter(each => each.region === region),
-            { tokens: 8 },
-          );
-        const expected = ['a', 'b', 'c'].flatMap(region => namesAt(alone(region), slot, n));
-        expect(namesAt(new Ring(members, { tokens: 8 }), slot, n)).toEqual(expected);
-      }),
+    await fc.assert(
+      fc.property(
+        aMemberList,
+        fc.iterator(aRegion, { minLength: Infinity }),
+        aSlot,
+        fc.nat(5),
+        (list, regions, slot, n) => {
+          const members = list.map(each => ({ ...each, region: regions.next().value! }));
+          const alone = (region: string): Ring =>
+            new Ring(
+              members.filter(each => each.region === region),
+              { tokens: 8 },
+            );
+          const expected = ['a', 'b', 'c'].flatMap(region => namesAt(alone(region), slot, n));
+          expect(namesAt(new Ring(members, { tokens: 8 }), slot, n)).toEqual(expected);
+        },
+      ),
       { numRuns: 30 },
     );
   });
 
-  test('has the same list as the reference ring for every slot and length', SLOW, () => {
-    fc.assert(
+  test('has the same list as the reference ring for every slot and length', SLOW, async () => {
+    await fc.assert(
       fc.property(aMemberList, aTokenNumber, aSlot, fc.nat(10), (members, tokens, slot, n) => {
         const ring = new Ring(members, { tokens });
         expect(namesAt(ring, slot, n)).toEqual(referenceReplicas(members, tokens, slot, n));
@@ -34,8 +40,8 @@ describe('a ring', () => {
     );
   });
 
-  test('has the same lists in its tables as from a walk', SLOW, () => {
-    fc.assert(
+  test('has the same lists in its tables as from a walk', SLOW, async () => {
+    await fc.assert(
       fc.property(aMemberList, aTokenNumber, fc.nat(10), (members, tokens, n) => {
         const ring = new Ring(members, { tokens });
         const table = ring.table(n);
@@ -47,11 +53,11 @@ describe('a ring', () => {
     );
   });
 
-  test('does not depend on the order of the member list', () => {
+  test('does not depend on the order of the member list', async () => {
     const inAnyOrder = aMemberList.chain(members =>
       fc.tuple(fc.constant(members), fc.shuffledSubarray(members, { minLength: members.length })),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(inAnyOrder, aTokenNumber, aSlot, ([members, shuffled], tokens, slot) => {
         const [ring, other] = [new Ring(members, { tokens }), new Ring(shuffled, { tokens })];
         expect(other.members).toEqual(ring.members);
@@ -60,8 +66,8 @@ describe('a ring', () => {
     );
   });
 
-  test('lists min(n, members) distinct members', () => {
-    fc.assert(
+  test('lists min(n, members) distinct members', async () => {
+    await fc.assert(
       fc.property(aMemberList, aTokenNumber, aSlot, fc.nat(12), (members, tokens, slot, n) => {
         const list = namesAt(new Ring(members, { tokens }), slot, n);
         expect(list).toHaveLength(Math.min(n, members.length));
@@ -70,8 +76,8 @@ describe('a ring', () => {
     );
   });
 
-  test('takes members from distinct zones first, and then distributes the rest over the zones', () => {
-    fc.assert(
+  test('takes members from distinct zones first, and then distributes the rest over the zones', async () => {
+    await fc.assert(
       fc.property(aMemberList, aTokenNumber, aSlot, fc.nat(10), (members, tokens, slot, n) => {
         const ring = new Ring(members, { tokens });
         const taken = new Map<string, number>(members.map(({ zone }) => [zone, 0]));
@@ -88,8 +94,8 @@ describe('a ring', () => {
     );
   });
 
-  test('makes a shorter list a prefix of a longer one', () => {
-    fc.assert(
+  test('makes a shorter list a prefix of a longer one', async () => {
+    await fc.assert(
       fc.property(aMemberList, aTokenNumber, aSlot, fc.nat(10), (members, tokens, slot, n) => {
         const ring = new Ring(members, { tokens });
         expect(namesAt(ring, slot, 10).slice(0, n)).toEqual(namesAt(ring, slot, n));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { finalMix, murmur3 } from '../../../src/cluster/ring/murmur3.ts';
 import { DISTANCE_BITS, tokenCount, tokensOf } from '../../../src/cluster/ring/tokens.ts';
@@ -49,16 +49,16 @@ describe('the tokens of a name', () => {
     expect(tokensOf('n1', 4096).reduce((sum, token) => (sum + token) % 2 ** 32, 0)).toBe(2430832640);
   });
 
-  test('do not depend on their number: fewer are a prefix of more', () => {
-    fc.assert(
+  test('do not depend on their number: fewer are a prefix of more', async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.nat(300), (name, count) => {
         expect(tokensOf(name, count)).toEqual(tokensOf(name, 300).subarray(0, count));
       }),
     );
   });
 
-  test('are evenly spaced after their slots: each of 2^k tokens has its own 2^-k of the distances', () => {
-    fc.assert(
+  test('are evenly spaced after their slots: each of 2^k tokens has its own 2^-k of the distances', async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.integer({ min: 0, max: 12 }), (name, k) => {
         const distances = Array.from(tokensOf(name, 2 ** k), token => token % 2 ** DISTANCE_BITS);
         expect(new Set(distances.map(distance => distance >>> (DISTANCE_BITS - k))).size).toBe(2 ** k);

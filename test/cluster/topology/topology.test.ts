@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ClusterMember } from '../../../src/cluster/topology/cluster.ts';
 import {
@@ -177,8 +177,8 @@ describe('Any sequence of steps', () => {
   it(
     'raises the epoch by one or changes nothing, keeps lists sorted and names and ring positions unique, changes the owners only at a cutover, and can be decoded',
     SLOW,
-    () => {
-      fc.assert(
+    async () => {
+      await fc.assert(
         fc.property(fc.array(anyStep, { maxLength: 40 }), steps => {
           let topology = THREE;
           for (const step of steps) {

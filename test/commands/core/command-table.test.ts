@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createCommandTable } from '../../../src/commands/all-commands.ts';
 import type { Command } from '../../../src/commands/core/command.ts';
@@ -27,14 +27,14 @@ describe('the command table', () => {
     expect(names.lookup(Buffer.from('[a]'))).toBeUndefined();
   });
 
-  it('finds the same commands as a Map of lower-case names', () => {
+  it('finds the same commands as a Map of lower-case names', async () => {
     const byName = new Map(table.all.map(command => [command.name, command]));
     const letter = fc.constantFrom(...'getsmdlpingGETSMDLPING\0{'.split(''));
     const names = fc.oneof(
       fc.constantFrom(...byName.keys()).chain(name => fc.constantFrom(name, name.toUpperCase(), `${name}x`)),
       fc.string({ unit: letter, maxLength: 40 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(names, name => table.lookup(Buffer.from(name)) === byName.get(name.toLowerCase())),
       { numRuns: 2000 },
     );

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { matchesGlob } from '../../../src/commands/core/glob.ts';
 
@@ -38,10 +38,10 @@ describe('a glob', () => {
     expect(matchesGlob(text, pattern)).toBe(expected);
   });
 
-  it('matches the same texts as the reference implementation', () => {
+  it('matches the same texts as the reference implementation', async () => {
     const text = fc.string({ unit: fc.constantFrom('a', 'b'), maxLength: 8 });
     const pattern = fc.string({ unit: fc.constantFrom('a', 'b', '*', '?'), maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(text, pattern, (t, p) => matchesGlob(t, p) === (t === '' ? p === '' : matchesSlowly(t, p))),
       { numRuns: 2000 },
     );

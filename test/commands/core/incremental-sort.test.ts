@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { sortInSlices } from '../../../src/commands/core/incremental-sort.ts';
 import { UNLIMITED_MEMORY } from '../../../src/types/dataset/command-memory.ts';
@@ -14,9 +14,9 @@ function slicesOf(size: number) {
   };
 }
 
-it('An incremental sort is stable, wherever its time slices end', () => {
+it('An incremental sort is stable, wherever its time slices end', async () => {
   const numbers = fc.array(fc.integer({ min: 0, max: 9 }), { maxLength: 200 });
-  fc.assert(
+  await fc.assert(
     fc.property(numbers, fc.integer({ min: 1, max: 60 }), (all, size) => {
       const expected = [...all.keys()].toSorted((a, b) => all[a]! - all[b]! || a - b);
       let sorted: readonly number[] = [];

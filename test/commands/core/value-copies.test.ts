@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ValueCopies } from '../../../src/commands/core/value-copies.ts';
 import { UNLIMITED_MEMORY } from '../../../src/types/dataset/command-memory.ts';
@@ -9,8 +9,8 @@ describe('Copies of values', () => {
   const value = fc.tuple(lengths, fc.constantFrom(0, 97, 255)).map(([length, byte]) => Buffer.alloc(length, byte));
   const values = fc.array(fc.option(value, { nil: undefined }), { maxLength: 50 });
 
-  it('are the values, and are compared by their bytes, a missing one first', SLOW, () => {
-    fc.assert(
+  it('are the values, and are compared by their bytes, a missing one first', SLOW, async () => {
+    await fc.assert(
       fc.property(values, all => {
         const copies = new ValueCopies(UNLIMITED_MEMORY, all.length);
         for (const each of all) copies.add(each);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { lastOccurrences } from '../../../src/commands/core/distinct-keys.ts';
 import { halfSipHash } from '../../../src/lib/half-sip-hash.ts';
@@ -30,9 +30,9 @@ describe('a command with keys', () => {
     expect(session.keys.calls).toEqual(['writeAll 2', 'writeAll 3']);
   });
 
-  it('finds the last occurrence of each key like a Map', () => {
+  it('finds the last occurrence of each key like a Map', async () => {
     const key = fc.uint8Array({ maxLength: 2, max: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(key, { minLength: 1, maxLength: 20 }), fc.constantFrom<1 | 2>(1, 2), (keys, step) => {
         const args = [Buffer.from('DEL'), ...keys.map(each => Buffer.from(each))];
         const last = new Map<string, number>();

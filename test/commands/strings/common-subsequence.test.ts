@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { CommonSubsequence } from '../../../src/commands/strings/common-subsequence.ts';
 
@@ -16,9 +16,9 @@ function find(a: string, b: string): CommonSubsequence {
   return common;
 }
 
-it('The common subsequence is one of both strings, and none is longer', () => {
+it('The common subsequence is one of both strings, and none is longer', async () => {
   const text = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), maxLength: 9 });
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, (a, b) => {
       const common = find(a, b);
       expect(common.length).toBe(lengthOf(a, b));

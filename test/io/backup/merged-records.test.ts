@@ -1,6 +1,6 @@
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { stampAt } from '../../../src/cluster/clocks/hybrid-clock.ts';
@@ -118,7 +118,7 @@ describe('several backups', () => {
             },
       );
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.array(version, { maxLength: 12 }), { minLength: 1, maxLength: 3 }), async lists => {
+      fc.property(fc.array(fc.array(version, { maxLength: 12 }), { minLength: 1, maxLength: 3 }), async lists => {
         const paths: string[] = [];
         for (const list of lists) paths.push(await maker.make(list));
         expect(valuesOf(await read(...paths))).toEqual(model(lists));

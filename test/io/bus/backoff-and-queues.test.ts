@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Backpressure } from '../../../src/io/backpressure.ts';
 import { backoffMs } from '../../../src/io/bus/backoff.ts';
@@ -7,9 +7,9 @@ import { Fifo } from '../../../src/lib/fifo.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 
 describe('a queue', () => {
-  test('behaves like an array with push and shift', () => {
+  test('behaves like an array with push and shift', async () => {
     const steps = fc.array(fc.record({ put: fc.nat(3_000), drop: fc.nat(3_000) }), { maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, rounds => {
         const queue = new Fifo<number>();
         const reference: number[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Batch } from '../../../src/io/bus/batch.ts';
 import { FRAGMENT, HEADER_BYTES, MAX_PAYLOAD_BYTES, OPENING, WHOLE } from '../../../src/io/bus/frame.ts';
@@ -63,7 +63,7 @@ describe('frames', () => {
     expect(takeAll(writer).toString('hex')).toBe('0000000568656c6c6f');
   });
 
-  test('messages arrive unchanged, whatever their sizes and however the stream is split', () => {
+  test('messages arrive unchanged, whatever their sizes and however the stream is split', async () => {
     const length = fc.oneof(
       fc.integer({ min: 0, max: 300 }),
       fc.integer({ min: 4_000, max: 9_000 }),
@@ -71,8 +71,9 @@ describe('frames', () => {
       fc.integer({ min: SLAB_BYTES, max: 300_000 }),
     );
     const message = fc.record({ head: length, body: fc.option(length), ordered: fc.boolean() });
-    const cuts = fc.infiniteStream(fc.oneof(fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 100_000 })));
-    fc.assert(
+    const aCut = fc.oneof(fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 100_000 }));
+    const cuts = fc.iterator(aCut, { minLength: Infinity });
+    await fc.assert(
       fc.property(fc.array(message, { maxLength: 30 }), cuts, (wanted, cut) => {
         const writer = newWriter();
         const small: Buffer[] = [];
@@ -89,7 +90,7 @@ describe('frames', () => {
         const bytes = takeAll(writer);
         const chunks: Buffer[] = [];
         for (let at = 0; at < bytes.length;) {
-          const size = cut.next().value as number;
+          const size = cut.next().value! as number;
           chunks.push(Buffer.from(bytes.subarray(at, at + size)));
           at += size;
         }

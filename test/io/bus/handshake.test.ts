@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   AcceptorHandshake,
@@ -252,7 +252,7 @@ describe('the handshake', () => {
     }
   });
 
-  test('survives any input, in either role and at any point', () => {
+  test('survives any input, in either role and at any point', async () => {
     const { frames } = talk(terms('n1', 1), terms('n2', 2));
     const garbage = fc.oneof(
       fc.uint8Array({ maxLength: 5_000 }),
@@ -266,7 +266,7 @@ describe('the handshake', () => {
         .array(fc.oneof(fc.string(), fc.integer(), fc.constantFrom('hello', 'identity', 'proof', 'welcome')))
         .map(encodeHandshakeFrame),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(garbage, fc.integer({ min: 0, max: 5 }), (bytes, index) => {
         const run = talk(terms('n1', 1), terms('n2', 2), (frame, i) =>
           i === index ? Buffer.concat([index < 2 ? MAGIC : Buffer.alloc(0), bytes]) : frame,
@@ -304,7 +304,7 @@ describe('payloads', () => {
     expect(decodePayload(Buffer.from(hex, 'hex'))).toBeUndefined();
   });
 
-  test('are decoded as they were encoded', () => {
+  test('are decoded as they were encoded', async () => {
     const value = fc.oneof(
       fc.string({ maxLength: 300 }),
       fc.integer({ min: 0, max: 0xffff_ffff }),
@@ -312,7 +312,7 @@ describe('payloads', () => {
       fc.boolean(),
       fc.uint8Array({ maxLength: 300 }).map(bytes => Buffer.from(bytes)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.oneof(value, fc.array(value, { maxLength: 20 })), { maxLength: 20 }), fields => {
         expect(decodePayload(encodePayload(fields))).toEqual(fields);
       }),

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { connect } from 'node:net';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Redis } from 'ioredis';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { DescriptorBudget, maxClientsByOpenFiles } from '../../../src/io/startup/open-files.ts';
@@ -13,8 +13,8 @@ import { SLOW } from '../../support/long.ts';
 import { until } from '../../support/until.ts';
 
 describe('The budget of descriptors', () => {
-  it('leaves 128 to the store and the runtime, whatever the ports and the links take', () => {
-    fc.assert(
+  it('leaves 128 to the store and the runtime, whatever the ports and the links take', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1_024, max: 20_000 }), fc.nat(20_000), fc.nat(600), (limit, wanted, links) => {
         const maxclients = Math.min(wanted, maxClientsByOpenFiles(limit));
         const { clients, handshakes, httpConnections } = new DescriptorBudget(

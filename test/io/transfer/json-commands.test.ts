@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { jsonCommands } from '../../../src/io/transfer/json-commands.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
@@ -16,13 +16,13 @@ function expectRebuilt(replica: SearchReplica, json: string, partBytes: number):
   expect(replica.ask('JSON.GET parts')).toBe(replica.ask('JSON.GET whole'));
 }
 
-it('a document that is built in parts has the same text', SLOW, () => {
+it('a document that is built in parts has the same text', SLOW, async () => {
   const replica = new SearchReplica();
   const documents = fc.dictionary(
     fc.string({ unit: 'binary-ascii' }),
     fc.jsonValue({ stringUnit: 'binary', maxDepth: 3 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(documents, fc.nat(300), (value, bytes) => expectRebuilt(replica, JSON.stringify(value), bytes)),
   );
 });

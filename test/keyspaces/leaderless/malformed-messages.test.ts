@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { MAX_STAMP } from '../../../src/cluster/clocks/hybrid-clock.ts';
@@ -243,7 +243,7 @@ function forged(message: Buffer, type: 'u16' | 'f64', value: number, by: number)
 }
 
 describe('Bytes that no encoder has written', () => {
-  it.each(DECODERS)('are decoded or rejected as malformed, without any other error: %s', (name, decode) => {
+  it.each(DECODERS)('are decoded or rejected as malformed, without any other error: %s', async (name, decode) => {
     const { sample } = messageOf(name);
     const garbage = fc.uint8Array({ maxLength: 200 }).map(array => Buffer.from(array));
     const flips = fc.array(fc.tuple(fc.nat(sample.length - 1), u8), { minLength: 1, maxLength: 3 });
@@ -252,7 +252,7 @@ describe('Bytes that no encoder has written', () => {
       for (const [at, byte] of list) copy[at] = byte;
       return copy;
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(garbage, damaged), message => {
         attempt(decode, message);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { MAX_STAMP } from '../../../src/cluster/clocks/hybrid-clock.ts';
 import type { KeyOperation } from '../../../src/commands/core/key-operation.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { ChangeLog } from '../../../src/keyspaces/mirror/change-log.ts';
@@ -36,8 +36,8 @@ const positionsMissingIn = (log: ChangeLog, known: SummaryVector): number[] => [
 ];
 
 describe('A summary vector', () => {
-  it('joined with another includes exactly what either includes', () => {
-    fc.assert(
+  it('joined with another includes exactly what either includes', async () => {
+    await fc.assert(
       fc.property(vectors, vectors, (a, b) => {
         const joined = a.copy();
         joined.join(b);
@@ -47,8 +47,8 @@ describe('A summary vector', () => {
     );
   });
 
-  it('claims to include another one only if it has all its writes', () => {
-    fc.assert(
+  it('claims to include another one only if it has all its writes', async () => {
+    await fc.assert(
       fc.property(vectors, vectors, (a, b) => {
         const [inA, inB] = [writesIn(a), writesIn(b)];
         if (a.includes(b)) expect([...inB].filter(write => !inA.has(write))).toEqual([]);
@@ -77,11 +77,11 @@ describe('A summary vector', () => {
 });
 
 describe('A change log', () => {
-  it('lists exactly the writes that a vector lacks, as far as it reaches', () => {
+  it('lists exactly the writes that a vector lacks, as far as it reaches', async () => {
     const writes = fc.uniqueArray(fc.tuple(fc.nat(ACTORS - 1), fc.integer({ min: 1, max: STAMPS })), {
       selector: ([actor, stamp]) => `${actor}@${stamp}`,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(writes, vectors, fc.integer({ min: 0, max: STAMPS }), (writes, lacking, forgotten) => {
         const log = new ChangeLog(new WorkingMemory());
         const has = new SummaryVector();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { REMOVE_EXPIRED_FIELDS } from '../../../src/keyspaces/strong/requests/internal-request.ts';
 import { SnapshotInstaller } from '../../../src/keyspaces/strong/snapshot/install-snapshot.ts';
@@ -163,7 +163,7 @@ const step = fc.oneof(
   fc.constantFrom('remove', 'snapshot'),
 );
 
-it.each([1, 5_000])('Fields of %i bytes with both kinds of deadline expire as in a model', bytes => {
+it.each([1, 5_000])('Fields of %i bytes with both kinds of deadline expire as in a model', async bytes => {
   const property = fc.property(fc.array(step, { maxLength: 40, size: 'max' }), steps => {
     const replica = new Replica();
     const model = new Map<string, () => boolean>([['kept', () => true]]);
@@ -190,5 +190,5 @@ it.each([1, 5_000])('Fields of %i bytes with both kinds of deadline expire as in
       expect(replica.run('HLEN k')).toBe(`:${live.length}`);
     }
   });
-  fc.assert(property, { numRuns: 30 });
+  await fc.assert(property, { numRuns: 30 });
 });

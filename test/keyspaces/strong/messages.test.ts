@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FIRST_GENERATION } from '../../../src/keyspaces/strong/group/generation.ts';
 import { decodeStrong, encodeStrong } from '../../../src/keyspaces/strong/messages.ts';
@@ -62,8 +62,8 @@ describe('The binary form of appends', () => {
   const encode = (message: Message): Buffer =>
     Buffer.from(encodeStrong(3, { type: 'raft', generation: FIRST_GENERATION, message }).head);
 
-  it('keeps every field, and is rejected if truncated', () => {
-    fc.assert(
+  it('keeps every field, and is rejected if truncated', async () => {
+    await fc.assert(
       fc.property(fc.oneof(append, reply), fc.nat(), (message, cut) => {
         const bytes = encode(message);
         expect(decodeStrong(bytes)).toEqual({ type: 'raft', generation: FIRST_GENERATION, message });

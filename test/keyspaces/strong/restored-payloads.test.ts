@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { PACKED, PLAIN } from '../../../src/protocol/rdb/encodings.ts';
 import { compress } from '../../../src/protocol/rdb/lzf.ts';
@@ -57,9 +57,9 @@ const value: fc.Arbitrary<readonly Words[]> = fc.oneof(
     .map(entries => entries.map((entry, i) => ['XADD', 'k', `${i + 1}-1`, ...entry.flat()])),
 );
 
-it('RESTORE recreates a key from the DUMP of another', SLOW, () => {
+it('RESTORE recreates a key from the DUMP of another', SLOW, async () => {
   const replica = new Replica();
-  fc.assert(
+  await fc.assert(
     fc.property(value, commands => {
       replica.run('DEL', 'k', 'copy');
       for (const command of commands) replica.run(...command);
@@ -71,10 +71,10 @@ it('RESTORE recreates a key from the DUMP of another', SLOW, () => {
   );
 });
 
-it('RESTORE refuses damaged payloads, also with a valid checksum, and the key keeps its value', SLOW, () => {
+it('RESTORE refuses damaged payloads, also with a valid checksum, and the key keeps its value', SLOW, async () => {
   const replica = new Replica();
   const flips = fc.array(fc.tuple(fc.nat(), fc.integer({ min: 1, max: 255 })), { minLength: 1, maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(value, flips, (commands, flipped) => {
       replica.run('DEL', 'k', 'copy');
       for (const command of commands) replica.run(...command);

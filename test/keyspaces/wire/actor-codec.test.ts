@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { ActorCodec } from '../../../src/keyspaces/wire/actor-codec.ts';
 import { MalformedMessageError, readerOf } from '../../../src/lib/byte-reader.ts';
 
-it('reads every actor that it encodes, also when names end alike or repeat', () => {
+it('reads every actor that it encodes, also when names end alike or repeat', async () => {
   const aName = fc.tuple(fc.constantFrom('', 'a', 'n1.', 'n22.'), fc.constantFrom('x', 'äx', 'c0ffee', 'dec0ffee'));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(aName, { maxLength: 20 }), parts => {
       const actors = new Actors();
       const codec = new ActorCodec(actors);

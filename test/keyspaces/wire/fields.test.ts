@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { deltaLimits, stagedBytesOf } from '../../../src/keyspaces/mirror/delta-limits.ts';
 import { MirrorMessages } from '../../../src/keyspaces/mirror/messages.ts';
@@ -39,9 +39,9 @@ it('A delta of a small node of 0.8.0 is read, although the size of its next part
   expect(messages.decode(Buffer.from(messages.encode(2, part).head)).message).toEqual(part);
 });
 
-it('The memory plan has only whole numbers of bytes', () => {
+it('The memory plan has only whole numbers of bytes', async () => {
   const size = fc.integer({ min: 2 ** 27, max: 2 ** 30 });
-  fc.assert(
+  await fc.assert(
     fc.property(size, size, fc.nat(2 ** 30), (residentBytes, heapBytes, usedBytes) => {
       const working = workingLimitsOf({ residentBytes, heapBytes }, usedBytes);
       const shares = { base: baseBytesOf(residentBytes), archive: archiveBytesOf(residentBytes) };

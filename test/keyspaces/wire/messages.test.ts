@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
 import { BatchedReadWriter } from '../../../src/keyspaces/wire/batch-messages.ts';
@@ -58,8 +58,8 @@ import {
 } from '../leaderless/wire.ts';
 
 describe('A message is decoded as it was encoded:', () => {
-  it('replicate, with any key and any record', () => {
-    fc.assert(
+  it('replicate, with any key and any record', async () => {
+    await fc.assert(
       fc.property(anId, u32, u8, aKey, aRecord, (id, epoch, db, key, record) => {
         const { out, into } = LINK.replica;
         const { record: arrived, ...rest } = into.decodeReplicate(
@@ -71,9 +71,9 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('replicated', () => {
+  it('replicated', async () => {
     const status = fc.constantFrom('stored' as const, 'behind' as const, 'rebuilding' as const);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.record({ id: anId, status, stamp: aStamp }), message => {
         const { out, into } = LINK.replica;
         expect(into.decodeReplicated(onTheWire(out.encodeReplicated(message)))).toEqual(message);
@@ -81,10 +81,10 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('batched read, with any keys, and its response', () => {
+  it('batched read, with any keys, and its response', async () => {
     const aRead = fc.record({ key: aKey, version: aVersion.map(({ dot, expiryDot }) => ({ dot, expiryDot })) });
     const positions = fc.uniqueArray(u32, { maxLength: 9 }).map(all => all.toSorted((a, b) => a - b));
-    fc.assert(
+    await fc.assert(
       fc.property(
         anId,
         u32,
@@ -107,8 +107,8 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('fallback request and hint, with any key and any record, and hinted', () => {
-    fc.assert(
+  it('fallback request and hint, with any key and any record, and hinted', async () => {
+    await fc.assert(
       fc.property(anId, u32, u8, aKey, aRecord, u32, (id, epoch, db, key, record, replicas) => {
         const { out, into } = LINK.layouts;
         const request = into.decode(
@@ -131,11 +131,11 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('every step of collecting tombstones, with any tombstones, and delivery barriers', () => {
+  it('every step of collecting tombstones, with any tombstones, and delivery barriers', async () => {
     const anEntry = fc.record({ slot: fc.nat(16_383), hash: u32, version: aVersion });
     const aStep = fc.constantFrom('propose', 'barrier', 'remove');
     const aWatermark = fc.oneof(fc.constant(Number.POSITIVE_INFINITY), fc.nat());
-    fc.assert(
+    await fc.assert(
       fc.property(anId, u32, u8, aStep, aWatermark, fc.array(anEntry), (id, epoch, db, step, lowWatermark, drawn) => {
         const { out, into } = LINK.layouts;
         const { movedDot } = LINK;
@@ -160,8 +160,8 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('read, with the version that the coordinator holds', () => {
-    fc.assert(
+  it('read, with the version that the coordinator holds', async () => {
+    await fc.assert(
       fc.property(anId, u32, u8, aKey, optional(aVersion), (id, epoch, db, key, known) => {
         const { out, into } = LINK.replica;
         const { movedDot } = LINK;
@@ -172,8 +172,8 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('read reply', () => {
-    fc.assert(
+  it('read reply', async () => {
+    await fc.assert(
       fc.property(
         anId,
         fc.boolean(),
@@ -192,9 +192,9 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('largeValueNotice', () => {
+  it('largeValueNotice', async () => {
     const answers = fc.constantFrom('read' as const, 'forward' as const);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.record({ id: anId, answers, bytes: anId }), message => {
         const { out, into } = LINK.layouts;
         expect(into.decode(LargeValueNotice, onTheWire(out.encode(LargeValueNotice, message)))).toEqual(message);
@@ -202,8 +202,8 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('forward, with every operation', SLOW, () => {
-    fc.assert(
+  it('forward, with every operation', SLOW, async () => {
+    await fc.assert(
       fc.property(anId, fc.nat(ACTORS.length - 1), u32, anOperation, (id, actor, epoch, operation) => {
         const { out, into } = LINK.forward;
         const arrived = into.decodeForward(onTheWire(out.encodeForward({ id, actor, epoch, operations: [operation] })));
@@ -213,12 +213,12 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('forward of a run, in which some operations have a session', () => {
+  it('forward of a run, in which some operations have a session', async () => {
     const sessions = [1, 2].map(afterStamp => ({ afterStamp, holders: [], minimum: undefined }));
     const inRun = fc
       .tuple(anOperation, fc.constantFrom(undefined, ...sessions))
       .map(([operation, session]) => ({ ...operation, db: 1, session }));
-    fc.assert(
+    await fc.assert(
       fc.property(anOperation, fc.array(inRun, { maxLength: 4 }), anId, (first, later, sentAtMs) => {
         const { out, into } = LINK.forward;
         const message = { id: 7, actor: 0, epoch: 1, operations: [{ ...first, db: 1 }, ...later], sentAtMs };
@@ -229,7 +229,7 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('forward for a session, with what it needs, and the reply with what it has seen', () => {
+  it('forward for a session, with what it needs, and the reply with what it has seen', async () => {
     const anActor = fc.nat(ACTORS.length - 1);
     const aSeenString = fc
       .tuple(aStamp, anActor, aStamp, fc.constantFrom(0, 1_800_000_000_000, Number.POSITIVE_INFINITY))
@@ -256,7 +256,7 @@ describe('A message is decoded as it was encoded:', () => {
     });
     const there = <V extends { actor: number } | undefined>(version: V): V =>
       version && { ...version, actor: LINK.indexThere(version.actor) };
-    fc.assert(
+    await fc.assert(
       fc.property(anOperation, aNeed, optional(aSeenVersion), (operation, session, version) => {
         const { out, into } = LINK.forward;
         const arrived = into.decodeSessionForward(
@@ -275,8 +275,8 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('forward reply, with the value only where the sender wants one of its length', () => {
-    fc.assert(
+  it('forward reply, with the value only where the sender wants one of its length', async () => {
+    await fc.assert(
       fc.property(anId, anOutcome, fc.constantFrom(0, 9, ANY_LENGTH), (id, outcome, maxValueBytes) => {
         const { out, into } = LINK.forward;
         const encoded = out.encodeReply({ id, outcomes: [outcome] }, maxValueBytes);
@@ -291,12 +291,12 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('sync open and sync root', () => {
+  it('sync open and sync root', async () => {
     const flags = fc.tuple(fc.boolean(), fc.boolean(), fc.boolean());
     const slots = fc
       .uniqueArray(fc.nat(16_383))
       .map(list => (list.length === 0 ? undefined : Uint16Array.from(list).sort()));
-    fc.assert(
+    await fc.assert(
       fc.property(
         anId,
         u32,
@@ -317,7 +317,7 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('sync compare and sync differing', () => {
+  it('sync compare and sync differing', async () => {
     const aDigest = fc.oneof(fc.constant(EMPTY_DIGEST), fc.tuple(u32, u32));
     const digests = fc.array(aDigest, { minLength: 16, maxLength: 16 });
     const aBlock = fc.tuple(fc.nat(11), u32).map(([level, word]) => {
@@ -326,7 +326,7 @@ describe('A message is decoded as it was encoded:', () => {
     });
     const blocks = fc.array(fc.record({ block: aBlock, digests }), { maxLength: 5 });
     const masks = fc.array(fc.nat(0xffff), { maxLength: 70 });
-    fc.assert(
+    await fc.assert(
       fc.property(anId, u32, u8, u32, blocks, masks, (round, epoch, db, sequence, compared, children) => {
         const { out, into } = LINK.layouts;
         const compare = { round, epoch, db, sequence, blocks: compared };
@@ -337,9 +337,9 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('convergence request and reply', () => {
+  it('convergence request and reply', async () => {
     const slots = fc.array(fc.tuple(fc.nat(16_383), u32, u32, fc.boolean()), { maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(anId, u32, u8, slots, (id, epoch, db, held) => {
         expect(
           LINK.layouts.into.decode(
@@ -369,7 +369,7 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('requests for keys and their counts, and the responses', () => {
+  it('requests for keys and their counts, and the responses', async () => {
     const { out, into } = LINK.layouts;
     const aList = fc.record({ id: anId, epoch: u32, db: u8, from: anId, limit: u32 });
     const aListing = fc
@@ -380,7 +380,7 @@ describe('A message is decoded as it was encoded:', () => {
         positions: placed.map(([, place]) => place),
       }));
     const slots = fc.array(fc.tuple(fc.nat(16_383), fc.integer({ min: 1 }), u32, fc.boolean()), { maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(aList, aListing, slots, (list, listed, held) => {
         const { id, epoch, db } = list;
         expect(into.decode(ListKeys, onTheWire(out.encode(ListKeys, list)))).toEqual(list);
@@ -401,12 +401,12 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('requests for the latest timestamp, the responses, and flushes', () => {
+  it('requests for the latest timestamp, the responses, and flushes', async () => {
     const { out, into } = LINK.layouts;
     const aRequest = fc.record({ id: anId, epoch: u32, db: u8 });
     const aReply = fc.record({ id: anId, stamp: aStamp, counts: fc.boolean() });
     const aFlush = fc.record({ db: u8, wantsAnswer: fc.boolean(), version: aVersion });
-    fc.assert(
+    await fc.assert(
       fc.property(aRequest, aReply, aFlush, (request, reply, { version, ...rest }) => {
         expect(into.decode(LatestStampRequest, onTheWire(out.encode(LatestStampRequest, request)))).toEqual(request);
         expect(into.decode(LatestStampReply, onTheWire(out.encode(LatestStampReply, reply)))).toEqual(reply);
@@ -416,9 +416,9 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('sync page', () => {
+  it('sync page', async () => {
     const entry = fc.tuple(u32, aVersion).map(([hash, version]) => ({ hash, ...version }));
-    fc.assert(
+    await fc.assert(
       fc.property(anId, u32, u8, fc.nat(16_383), u32, fc.array(entry), (round, epoch, db, slot, hash, entries) => {
         const { out, into } = LINK.layouts;
         const { movedDot } = LINK;
@@ -434,12 +434,12 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('sync page reply, with any number of records of one slot, the last one perhaps large', () => {
+  it('sync page reply, with any number of records of one slot, the last one perhaps large', async () => {
     const key = bytes({ maxLength: 10 }).map(rest => Buffer.concat([Buffer.from('{tag}'), rest]));
     const keyed: fc.Arbitrary<KeyedRecord> = fc.record({ key, record: aRecord });
     const slot = slotOf(Buffer.from('{tag}'));
     const sizes = fc.array(keyed, { maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(anId, u8, fc.nat(1000), fc.array(u32), sizes, (round, db, fromHash, wanted, records) => {
         const { out, into } = LINK.layouts;
         const reply = { round, db, slot, fromHash, nextHash: 2 ** 32, wanted };

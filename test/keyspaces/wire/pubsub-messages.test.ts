@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Encoded } from '../../../src/keyspaces/wire/message-type.ts';
 import { PubSubMessages } from '../../../src/keyspaces/wire/pubsub-messages.ts';
@@ -26,8 +26,8 @@ const notice = fc.record({
 });
 
 describe('The messages of publish/subscribe', () => {
-  it('are decoded as they were encoded', SLOW, () => {
-    fc.assert(
+  it('are decoded as they were encoded', SLOW, async () => {
+    await fc.assert(
       fc.property(publication, notice, (published, wanted) => {
         expect(messages.decodePublish(readerOf(bytesOf(messages.encodePublish(published)), 1))).toEqual(published);
         expect(messages.decodeInterest(readerOf(bytesOf(messages.encodeInterest(wanted)), 1))).toEqual(wanted);
@@ -38,9 +38,9 @@ describe('The messages of publish/subscribe', () => {
     );
   });
 
-  it('are rejected as malformed, without any other error, if no encoder has written them', () => {
+  it('are rejected as malformed, without any other error, if no encoder has written them', async () => {
     const decoders = ['decodePublish', 'decodeInterest', 'decodeInterestReply'] as const;
-    fc.assert(
+    await fc.assert(
       fc.property(bytes(60), fc.constantFrom(...decoders), (garbage, decode) => {
         try {
           messages[decode](readerOf(garbage));

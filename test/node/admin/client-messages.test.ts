@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { SUBSCRIPTION_KINDS } from '../../../src/commands/pubsub/subscriptions.ts';
 import { CLIENT_TYPES, type ClientFilter, type ClientQuery } from '../../../src/commands/server-interfaces/clients.ts';
@@ -46,8 +46,8 @@ const message: fc.Arbitrary<ClientMessage> = fc.oneof(
   }),
 );
 
-it('Client queries and their responses are decoded as they were encoded', () => {
-  fc.assert(
+it('Client queries and their responses are decoded as they were encoded', async () => {
+  await fc.assert(
     fc.property(message, sent => {
       const { head } = encodeControl({ kind: 'clients', message: sent });
       expect(decodeControl(Buffer.from(head))).toEqual({ kind: 'clients', message: sent });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ReplicaVersion } from '../../../src/commands/server-interfaces/replication.ts';
 import { escapeBytes } from '../../../src/node/console/escape-bytes.ts';
@@ -59,12 +59,12 @@ describe('The bytes of a key', () => {
     expect(escapeBytes(bytes)).toEqual(parts);
   });
 
-  it('can be typed as they are shown, in double quotes', () => {
+  it('can be typed as they are shown, in double quotes', async () => {
     const bytes = fc.oneof(
       fc.uint8Array(),
       fc.array(fc.nat(0x10ffff)).map(points => Buffer.from(String.fromCodePoint(...points))),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, key => {
         const parts = escapeBytes(key).map((part, i) => (i % 2 === 0 ? part.replaceAll(/["\\]/g, '\\$&') : part));
         return parseKey(`"${parts.join('')}"`).equals(key);

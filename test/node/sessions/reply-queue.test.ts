@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import type { PendingReply, ReplyQueue } from '../../../src/node/sessions/reply-queue.ts';
 import { BlockPool } from '../../../src/protocol/resp/block-pool.ts';
@@ -73,41 +73,45 @@ describe('The reply queue', () => {
     expect(taken(queue)).toBe(expected('next', 3));
   });
 
-  it('keeps the order of commands, whatever the order in which they complete, even after a compaction', SLOW, () => {
-    const step = fc.oneof(
-      { weight: 4, arbitrary: fc.constant('defer' as const) },
-      { weight: 2, arbitrary: fc.constant('known' as const) },
-      { weight: 4, arbitrary: fc.constant('fill' as const) },
-      { weight: 1, arbitrary: fc.constant('take' as const) },
-      { weight: 1, arbitrary: fc.constant('switch' as const) },
-    );
-    const steps = fc.array(fc.tuple(step, fc.nat(1000)), { maxLength: 1500, size: 'max' });
-    fc.assert(
-      fc.property(steps, list => {
-        const [queue, reference] = [testReplyQueue(), new ReferenceQueue()];
-        const open: { place: PendingReply; at: number; protocol: 2 | 3 }[] = [];
-        const fillAt = (index: number) => {
-          const [{ place, at, protocol }] = open.splice(index % open.length, 1) as [(typeof open)[number]];
-          place.fill(writeReply(`reply ${at}`));
-          reference.fill(at, expected(`reply ${at}`, protocol));
-        };
-        for (const [what, number] of list) {
-          const { protocol } = queue;
-          if (what === 'defer') open.push({ place: queue.defer(), at: reference.add(undefined), protocol });
-          else if (what === 'take') expect(taken(queue)).toBe(reference.take());
-          else if (what === 'switch') queue.protocol = protocol === 2 ? 3 : 2;
-          else if (what === 'known') {
-            writeReply(`k${number}`)(queue.current);
-            reference.add(expected(`k${number}`, protocol));
-          } else if (open.length > 0) fillAt(number);
-        }
-        while (open.length > 0) fillAt(open.length - 1);
-        expect(taken(queue)).toBe(reference.take());
-        expect(queue.length).toBe(0);
-      }),
-      { numRuns: 60 },
-    );
-  });
+  it(
+    'keeps the order of commands, whatever the order in which they complete, even after a compaction',
+    SLOW,
+    async () => {
+      const step = fc.oneof(
+        { weight: 4, arbitrary: fc.constant('defer' as const) },
+        { weight: 2, arbitrary: fc.constant('known' as const) },
+        { weight: 4, arbitrary: fc.constant('fill' as const) },
+        { weight: 1, arbitrary: fc.constant('take' as const) },
+        { weight: 1, arbitrary: fc.constant('switch' as const) },
+      );
+      const steps = fc.array(fc.tuple(step, fc.nat(1000)), { maxLength: 1500, size: 'max' });
+      await fc.assert(
+        fc.property(steps, list => {
+          const [queue, reference] = [testReplyQueue(), new ReferenceQueue()];
+          const open: { place: PendingReply; at: number; protocol: 2 | 3 }[] = [];
+          const fillAt = (index: number) => {
+            const [{ place, at, protocol }] = open.splice(index % open.length, 1) as [(typeof open)[number]];
+            place.fill(writeReply(`reply ${at}`));
+            reference.fill(at, expected(`reply ${at}`, protocol));
+          };
+          for (const [what, number] of list) {
+            const { protocol } = queue;
+            if (what === 'defer') open.push({ place: queue.defer(), at: reference.add(undefined), protocol });
+            else if (what === 'take') expect(taken(queue)).toBe(reference.take());
+            else if (what === 'switch') queue.protocol = protocol === 2 ? 3 : 2;
+            else if (what === 'known') {
+              writeReply(`k${number}`)(queue.current);
+              reference.add(expected(`k${number}`, protocol));
+            } else if (open.length > 0) fillAt(number);
+          }
+          while (open.length > 0) fillAt(open.length - 1);
+          expect(taken(queue)).toBe(reference.take());
+          expect(queue.length).toBe(0);
+        }),
+        { numRuns: 60 },
+      );
+    },
+  );
 
   it('holds no block for each short reply that waits for an earlier one', () => {
     const sidePool = new BlockPool();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { cardinalityOf } from '../../../src/protocol/hyperloglog/cardinality.ts';
 import { HyperLogLog, isHyperLogLog, REGISTERS, unionOf } from '../../../src/protocol/hyperloglog/hyperloglog.ts';
@@ -56,7 +56,7 @@ describe('The union of HyperLogLogs', () => {
     expect(unionOf([value]).equals(value)).toBe(true);
   });
 
-  it('has the maximum of each register, in bytes that depend on no order, encoding or cached cardinality', () => {
+  it('has the maximum of each register, in bytes that depend on no order, encoding or cached cardinality', async () => {
     const anIndex = fc.oneof(fc.nat(12), fc.nat(REGISTERS - 1), fc.constant(REGISTERS - 1));
     const aValue = fc.oneof({ weight: 30, arbitrary: fc.constantFrom(1, 1, 1, 2, 32) }, fc.constantFrom(33, 51));
     const raised = (pairs: readonly (readonly [number, number])[], log = HyperLogLog.empty()): Buffer => {
@@ -64,7 +64,7 @@ describe('The union of HyperLogLogs', () => {
       return log.invalidateAndGetBytes();
     };
     const pairs = fc.array(fc.tuple(anIndex, aValue), { maxLength: 40, size: 'max' });
-    fc.assert(
+    await fc.assert(
       fc.property(pairs, pairs, (a, b) => {
         const dense = HyperLogLog.empty();
         dense.makeDense();

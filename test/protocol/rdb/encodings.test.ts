@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { COLLECTION_ENCODINGS, elementsIn, type RdbElement } from '../../../src/protocol/rdb/encodings.ts';
 import { compress, decompress } from '../../../src/protocol/rdb/lzf.ts';
@@ -54,8 +54,8 @@ function read(value: Buffer, encoding: number): RdbElement[] {
 }
 
 describe('Encodings', () => {
-  it.each(Object.entries(COLLECTIONS))('of a %s keep all elements', (name, [open, element]) => {
-    fc.assert(
+  it.each(Object.entries(COLLECTIONS))('of a %s keep all elements', async (name, [open, element]) => {
+    await fc.assert(
       fc.property(fc.array(element, { minLength: 1, maxLength: 30 }), elements => {
         const output = open(elements.length);
         const found = read(written(output, elements), output.encoding);
@@ -66,8 +66,8 @@ describe('Encodings', () => {
     );
   });
 
-  it.each(Object.entries(COLLECTIONS))('of a %s that is damaged are read or refused', (_, [open, element]) => {
-    fc.assert(
+  it.each(Object.entries(COLLECTIONS))('of a %s that is damaged are read or refused', async (_, [open, element]) => {
+    await fc.assert(
       fc.property(
         fc.array(element, { minLength: 1, maxLength: 10 }),
         fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 }),
@@ -83,8 +83,8 @@ describe('Encodings', () => {
     );
   });
 
-  it.each(Object.keys(COLLECTION_ENCODINGS))('number %s handles any bytes', encoding => {
-    fc.assert(
+  it.each(Object.keys(COLLECTION_ENCODINGS))('number %s handles any bytes', async encoding => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), bytes =>
         refusingDamage(Buffer.from(bytes), { encoding: Number(encoding) }),
       ),
@@ -104,7 +104,7 @@ describe('Encodings', () => {
     }
   }
 
-  it.each([15, 19, 21])('of streams since %i are read or refused when they are damaged', encoding => {
+  it.each([15, 19, 21])('of streams since %i are read or refused when they are damaged', async encoding => {
     const output = new StreamOutput();
     for (let i = 1n; i < 5n; i++)
       output.addEntry(
@@ -118,7 +118,7 @@ describe('Encodings', () => {
     output.addConsumer(Buffer.from('ann'), 1_000, 1);
     output.addPendingId(2n << 64n);
     const value = Buffer.concat(output.finish());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 }), fc.nat(), (flips, length) => {
         const damaged = Buffer.from(value);
         for (const [at, byte] of flips) damaged[at % value.length] = byte;
@@ -129,8 +129,8 @@ describe('Encodings', () => {
     );
   });
 
-  it('of numbers and strings keep them', () => {
-    fc.assert(
+  it('of numbers and strings keep them', async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), text, (number, string) => {
         const output = new RdbOutput();
         output.count(number);
@@ -147,8 +147,8 @@ describe('LZF', () => {
     .array(fc.tuple(fc.constantFrom('a', 'bc', 'hello', '\0', 'xyzxyz'), fc.nat(300)), { maxLength: 20 })
     .map(parts => Buffer.from(parts.map(([part, count]) => part.repeat(count)).join('')));
 
-  it('decompresses what it has compressed, and saves more than four bytes', () => {
-    fc.assert(
+  it('decompresses what it has compressed, and saves more than four bytes', async () => {
+    await fc.assert(
       fc.property(fc.oneof(repetitive, fc.uint8Array({ maxLength: 300 }).map(Buffer.from)), bytes => {
         const fast = compress(bytes, true);
         if (fast !== undefined) expect(decompress(fast, bytes.length).equals(bytes)).toBe(true);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { parseDouble, parseShortDecimal } from '../../../src/protocol/redis/parse-double.ts';
 
@@ -28,8 +28,8 @@ it('A number is read as C reads it, and a long text in linear time', () => {
     expect(parseDouble(text, true), text.slice(0, 20)).toBe(value);
 });
 
-it('parseShortDecimal agrees with parseDouble on short decimals, and declines other texts', () => {
-  fc.assert(
+it('parseShortDecimal agrees with parseDouble on short decimals, and declines other texts', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom(...'00123456789..-e'), maxLength: 18, size: 'max' }), text => {
       const isShort = text.length <= 15 && /^\d+\.?\d*$/.test(text);
       expect(parseShortDecimal(Buffer.from(text))).toBe(isShort ? parseDouble(text, true) : undefined);

@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { printfG } from '../../../src/protocol/redis/printf-g.ts';
 
-it('%g formatting matches printf', () => {
-  const bits = fc.sample(fc.double({ noNaN: true, noDefaultInfinity: true }), { numRuns: 300, seed: 5 });
+it('%g formatting matches printf', async () => {
+  const bits = await fc.sample(fc.double({ noNaN: true, noDefaultInfinity: true }), { numRuns: 300, seed: 5 });
   const numbers = [
     0,
     -0,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { shortestDouble } from '../../../src/protocol/redis/shortest-double.ts';
 
@@ -22,8 +22,8 @@ describe('shortestDouble', () => {
     expect(shortestDouble(Number(text))).toBe(text);
   });
 
-  it('writes a text that is parsed to the same double', () => {
+  it('writes a text that is parsed to the same double', async () => {
     const finite = fc.double({ noNaN: true, noDefaultInfinity: true });
-    fc.assert(fc.property(finite, value => Object.is(Number(shortestDouble(value)), value)));
+    await fc.assert(fc.property(finite, value => Object.is(Number(shortestDouble(value)), value)));
   });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SlotSet } from '../../../src/protocol/redis/slot-set.ts';
 import { SLOT_COUNT } from '../../../src/protocol/redis/slots.ts';
@@ -11,8 +11,8 @@ function setOf(slots: readonly number[]): SlotSet {
   return set;
 }
 
-test('the intersection of two sets is in ascending order', () => {
-  fc.assert(
+test('the intersection of two sets is in ascending order', async () => {
+  await fc.assert(
     fc.property(someSlots, someSlots, (a, b) => {
       const both = a.filter(slot => b.includes(slot)).sort((x, y) => x - y);
       expect(setOf(a).intersect(setOf(b))).toEqual(both);
@@ -20,8 +20,8 @@ test('the intersection of two sets is in ascending order', () => {
   );
 });
 
-test('a set has the slots that were added to it, and no others', () => {
-  fc.assert(
+test('a set has the slots that were added to it, and no others', async () => {
+  await fc.assert(
     fc.property(someSlots, someSlots, (a, b) => {
       const set = setOf(a);
       for (const slot of [...a, ...b]) expect(set.has(slot)).toBe(a.includes(slot));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RequestDecoder } from '../../../src/protocol/resp/request-decoder.ts';
 import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from '../../../src/protocol/resp/request-limits.ts';
 

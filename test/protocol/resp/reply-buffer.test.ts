@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BLOCK_BYTES, BlockPool } from '../../../src/protocol/resp/block-pool.ts';
 import { BY_REFERENCE_BYTES } from '../../../src/protocol/resp/reply-buffer.ts';
@@ -96,12 +96,12 @@ describe('the memory of replies', () => {
     expect(pool.idle).toBe(1);
   });
 
-  it('is never overwritten before it is recycled, whatever the other writers of the pool do', SLOW, () => {
+  it('is never overwritten before it is recycled, whatever the other writers of the pool do', SLOW, async () => {
     const step = fc.oneof(
       { weight: 5, arbitrary: fc.record({ writer: fc.nat(2), write: fc.integer({ min: 0, max: 17_000 }) }) },
       { weight: 3, arbitrary: fc.record({ writer: fc.nat(2), call: fc.constantFrom('take', 'recycle') }) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 40, maxLength: 120 }), steps => {
         const pool = new BlockPool();
         const writers = [0, 1, 2].map(() => ({

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import RedisParser from 'redis-parser';
 import { describe, expect, it } from 'vitest';
 import { shortestDouble } from '../../../src/protocol/redis/shortest-double.ts';
@@ -117,8 +117,8 @@ const safe = (reply: Decoded): boolean =>
   'items' in reply ? reply.items.every(safe) : reply.type !== 'integer' || Number.isSafeInteger(Number(reply.text));
 
 describe('random nested replies', () => {
-  it('are read correctly by a reference decoder, in both protocols', SLOW, () => {
-    fc.assert(
+  it('are read correctly by a reference decoder, in both protocols', SLOW, async () => {
+    await fc.assert(
       fc.property(fc.array(reply, { maxLength: 8 }), replies => {
         for (const protocol of [2, 3] as const) {
           const writer = new ReplyWriter();
@@ -132,8 +132,8 @@ describe('random nested replies', () => {
     );
   });
 
-  it('are read correctly by redis-parser, in RESP2', () => {
-    fc.assert(
+  it('are read correctly by redis-parser, in RESP2', async () => {
+    await fc.assert(
       fc.property(
         fc.array(
           reply.filter(one => safe(one.resp2)),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encodeRequest } from '../../../src/protocol/resp/request-encoder.ts';
 import { DEFAULT_REQUEST_LIMITS } from '../../../src/protocol/resp/request-limits.ts';
@@ -57,8 +57,8 @@ const input = fc
   });
 
 describe('the decoder agrees with the reference parser', () => {
-  it('on pipelines with and without errors, fed at once, byte by byte and cut anywhere', SLOW, () => {
-    fc.assert(
+  it('on pipelines with and without errors, fed at once, byte by byte and cut anywhere', SLOW, async () => {
+    await fc.assert(
       fc.property(input, cuts, fc.boolean(), (bytes, fractions, authenticated) => {
         const { requests, error, restBytes } = referenceParse(bytes, LIMITS, authenticated);
         const expected = { requests, error, bufferedBytes: restBytes };
@@ -70,10 +70,10 @@ describe('the decoder agrees with the reference parser', () => {
     );
   });
 
-  it('on random bytes, which never make it throw: it returns a request, waits, or has an error', SLOW, () => {
+  it('on random bytes, which never make it throw: it returns a request, waits, or has an error', SLOW, async () => {
     const alphabet = fc.oneof(fc.nat(255), fc.constantFrom(...Buffer.from('*$\r\n0123456789-"\' \\x')));
     const noise = fc.array(alphabet, { maxLength: 300 }).map(bytes => Buffer.from(bytes));
-    fc.assert(
+    await fc.assert(
       fc.property(noise, cuts, fc.boolean(), (bytes, fractions, authenticated) => {
         const { requests, error, restBytes } = referenceParse(bytes, LIMITS, authenticated);
         const expected = { requests, error, bufferedBytes: restBytes };
@@ -83,8 +83,8 @@ describe('the decoder agrees with the reference parser', () => {
     );
   });
 
-  it('on every request that encodeRequest writes', () => {
-    fc.assert(
+  it('on every request that encodeRequest writes', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.array(payload, { minLength: 1, maxLength: 14 }), { maxLength: 20 }),
         cuts,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
 import { NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
@@ -20,7 +20,7 @@ function javaScriptOf(script: string): string {
   return generate(readBytecode(bytecode).main).source;
 }
 
-it("the generated code does not depend on a script's strings, numbers, names or comments", () => {
+it("the generated code does not depend on a script's strings, numbers, names or comments", async () => {
   const scriptOf = (name: string, bytes: Uint8Array, number: number): string => {
     const text = `' ${[...bytes].map(byte => `\\${byte}`).join('')}'`;
     return `--${text}\nlocal function l${name}(p${name}) return g${name}.f${name}:m${name}(p${name}[${text}], ${number}) end`;
@@ -29,7 +29,7 @@ it("the generated code does not depend on a script's strings, numbers, names or 
   const property = fc.property(fc.stringMatching(/^_\w*$/), fc.uint8Array(), fc.nat(), (name, bytes, number) => {
     expect(javaScriptOf(scriptOf(name, bytes, number))).toBe(expected);
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
 it('the generated code has only a fixed set of words, and no string or computed property', () => {
@@ -47,7 +47,7 @@ it('the generated code has only a fixed set of words, and no string or computed 
 });
 
 /** Looks up the names of JavaScript's properties in every kind of Lua value. Lua in WebAssembly has none of them. */
-function probeProperties(): void {
+async function probeProperties(): Promise<void> {
   const holders = [Object, Function, Map, Array, LuaTable, LuaString].map(({ prototype }) => prototype);
   const name = fc.constantFrom('globalThis', 'process', 'k', 'meter', ...holders.flatMap(Object.getOwnPropertyNames));
   const value = fc.constantFrom(
@@ -73,13 +73,13 @@ function probeProperties(): void {
   const property = fc.property(name, value, use, (property, holder, expression) => {
     tiers.run('eval', `local x = ${holder} return type(${expression.replaceAll('NAME', property)})`, '0');
   });
-  fc.assert(property, { seed: 1, numRuns: 600, endOnFailure: true });
+  await fc.assert(property, { seed: 1, numRuns: 600, endOnFailure: true });
   expect(tiers.compiler.stats.runs).toBeGreaterThan(20);
 }
 
 it('a script reaches no JavaScript object', probeProperties);
 
-it('that check notices tables that are plain objects', () => {
+it('that check notices tables that are plain objects', async () => {
   plant(LuaTable.prototype, 'get', { value: (key: LuaString) => Reflect.get({}, key.text) });
-  expect(probeProperties).toThrow('Property failed');
+  await expect(probeProperties()).rejects.toThrow('Property failed');
 });

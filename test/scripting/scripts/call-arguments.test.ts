@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
 import { LOG_VERSIONS } from '../../../src/protocol/redis/log-version.ts';
@@ -42,11 +42,11 @@ function outcomeOf(runner: ScriptRunner, source: string, limit: number): object 
 
 it.each(LOG_VERSIONS)(
   "In log version %i, redis.call gets the same arguments and takes the same steps from Lua's memory as through its C API",
-  version => {
+  async version => {
     const runner = new ScriptRunner(version, LUA_MODULE);
     const direct = vi.spyOn(Lua.prototype, 'shortArguments');
     const limits = fc.oneof(fc.constant(400_000), fc.integer({ min: 500, max: 6_000 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(ARGUMENT, { maxLength: 5 }), limits, (args, limit) => {
         const source = `return redis.pcall(${args.join(', ')})`;
         direct.mockReturnValueOnce(undefined);

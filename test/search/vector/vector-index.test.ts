@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok, strictEqual } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runAllSteps } from '../../../src/lib/steps.ts';
 import { Graph, PENDING } from '../../../src/search/vector/hnsw.ts';
@@ -70,21 +70,21 @@ function checkReadsOwnWrites(): void {
 }
 
 describe('A vector index', () => {
-  it.each(TYPES)('of %s agrees with a scan in each metric', type => {
+  it.each(TYPES)('of %s agrees with a scan in each metric', async type => {
     for (const metric of METRICS) {
       const property = fc.property(fc.nat(), fc.integer({ min: 1, max: 140 }), (seed, dimensions) =>
         checkHistory(new Model({ algorithm: 'FLAT', type, metric, dimensions }, seed), 30, 4),
       );
-      fc.assert(property, { numRuns: 3 });
+      await fc.assert(property, { numRuns: 3 });
     }
   });
 
-  it.each(METRICS)('with a graph in %s agrees with a scan, at any stage of maintenance', SLOW, metric => {
+  it.each(METRICS)('with a graph in %s agrees with a scan, at any stage of maintenance', SLOW, async metric => {
     for (const [ids, m] of [
       [4, 1],
       [900, 4],
     ] as const)
-      fc.assert(
+      await fc.assert(
         fc.property(fc.nat(), seed => checkHistory(new Model({ metric, m }, seed), ids, 40)),
         { numRuns: 1 },
       );

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { EventQueue } from '../../../src/sim/world/event-queue.ts';
 
-test('events come out by time, and those of one moment in the order they were added in', () => {
+test('events come out by time, and those of one moment in the order they were added in', async () => {
   const commands = fc.array(fc.option(fc.integer({ min: 0, max: 20 }), { nil: undefined }), { maxLength: 200 });
-  fc.assert(
+  await fc.assert(
     fc.property(commands, times => {
       const queue = new EventQueue();
       const waiting: { atMs: number; id: number }[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   blockBytesOf,
@@ -89,13 +89,13 @@ function settle(slab: Slab, held: Held[] = []): void {
   expect(slab.defragment(1, relocateAll)).toBe(false);
 }
 
-test('blocks never overlap, in any sequence of allocations, frees and moves', () => {
+test('blocks never overlap, in any sequence of allocations, frees and moves', async () => {
   const aStep = fc.oneof(
     { weight: 5, arbitrary: fc.record({ kind: fc.constant('allocate' as const), bytes: aSize, mark: fc.nat(255) }) },
     { weight: 3, arbitrary: fc.record({ kind: fc.constant('free' as const), pick: fc.nat() }) },
     { weight: 1, arbitrary: fc.record({ kind: fc.constant('move' as const), pick: fc.nat() }) },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(aStep, { maxLength: 150 }), steps => {
       const slab = new Slab();
       const held: Held[] = [];

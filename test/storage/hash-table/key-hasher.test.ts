@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { halfSipHash } from '../../../src/lib/half-sip-hash.ts';
 import { KeyHasher } from '../../../src/storage/hash-table/key-hasher.ts';
@@ -6,9 +6,9 @@ import { KeyHasher } from '../../../src/storage/hash-table/key-hasher.ts';
 const HASH_KEY = [1, 2] as const;
 const KEYS = ['a', 'b', 'c'].map(text => Buffer.from(text));
 
-it('gives each key its hash, whichever keys were hashed ahead', () => {
+it('gives each key its hash, whichever keys were hashed ahead', async () => {
   const keys = fc.array(fc.constantFrom(...KEYS), { maxLength: 40, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(keys, keys, fc.boolean())), pipelines => {
       const hasher = new KeyHasher(HASH_KEY);
       const hashesOf = (all: readonly Buffer[]): number[] => all.map(key => halfSipHash(key, HASH_KEY));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { workMeter } from '../../../src/lib/time-slices.ts';
@@ -69,12 +69,12 @@ function contents({ view: table }: TestTable): Pair[] {
 
 const byHash = (a: Pair, b: Pair) => a[0] - b[0] || a[1] - b[1];
 
-test('a table equals a sorted list after any insertions and removals', SLOW, () => {
+test('a table equals a sorted list after any insertions and removals', SLOW, async () => {
   const aStep = fc.oneof(
     { weight: 3, arbitrary: fc.record({ insert: aHash }) },
     { weight: 2, arbitrary: fc.record({ remove: fc.nat() }) },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(aStep, { maxLength: 300 }), fc.array(aHash, { maxLength: 5 }), (steps, strangers) => {
       const table = new TestTable();
       const reference: Pair[] = [];
@@ -131,9 +131,9 @@ test('a table is tiny when small, takes less than 24 bytes a record when large, 
 test(
   'the pages of a scan neither miss nor repeat a record while the table grows and shrinks between them',
   SLOW,
-  () => {
+  async () => {
     const aPage = fc.record({ limit: fc.integer({ min: 1, max: 5 }), inserts: fc.array(aHash), removes: fc.nat(20) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(aHash, { minLength: 1, maxLength: 60 }), fc.array(aPage), (hashes, pages) => {
         const table = new TestTable();
         let ref = 0;

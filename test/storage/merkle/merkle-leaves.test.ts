@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { contribution } from '../../../src/storage/merkle/contribution.ts';
 import { LEAF_STEP, LeafDigests, leafBitsFor } from '../../../src/storage/merkle/merkle-leaves.ts';
@@ -31,8 +31,8 @@ function digestOver(dots: readonly Dot[], from: number, bits: number): [number, 
   return [sum[0]!, sum[1]!];
 }
 
-test('leaves give the digest of every range that is at least as coarse as a leaf, and of no other', () => {
-  fc.assert(
+test('leaves give the digest of every range that is at least as coarse as a leaf, and of no other', async () => {
+  await fc.assert(
     fc.property(fc.constantFrom(0, 1, 8, 12, 16), someDots, aRange, (leafBits, dots, { from, bits }) => {
       const leaves = new LeafDigests(leafBits);
       for (const { hash, stamp, word } of dots) leaves.toggle(hash, stamp, word);

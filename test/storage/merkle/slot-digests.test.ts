@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { contribution, EMPTY_DIGEST } from '../../../src/storage/merkle/contribution.ts';
 import { SlotDigests } from '../../../src/storage/merkle/slot-digests.ts';
@@ -8,8 +8,8 @@ const aWord = fc.integer({ min: 0, max: 0xffffffff });
 const aStamp = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
 const aDot = fc.record({ slot: fc.nat(3), hash: aWord, stamp: aStamp, word: aWord });
 
-test('a digest is the XOR of the contributions of all dots, in whatever order they were added and removed', () => {
-  fc.assert(
+test('a digest is the XOR of the contributions of all dots, in whatever order they were added and removed', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(aDot, fc.boolean()), { maxLength: 60 }), dots => {
       const digests = new SlotDigests();
       for (const [dot] of dots) digests.toggle(dot.slot, dot.hash, dot.stamp, dot.word);
@@ -37,10 +37,10 @@ test('the digest of an empty slot is the empty digest', () => {
   expect(digests.of(16_383)).toEqual(EMPTY_DIGEST);
 });
 
-test('every bit of key, timestamp and actor changes about half of the bits of the contribution', SLOW, () => {
+test('every bit of key, timestamp and actor changes about half of the bits of the contribution', SLOW, async () => {
   const flipped = (from: readonly number[], to: readonly number[]) =>
     [0, 1].reduce((sum, i) => sum + ((from[i]! ^ to[i]!) >>> 0).toString(2).replaceAll('0', '').length, 0);
-  const samples = fc.sample(fc.tuple(aWord, aStamp, aWord), { numRuns: 300, seed: 7 });
+  const samples = await fc.sample(fc.tuple(aWord, aStamp, aWord), { numRuns: 300, seed: 7 });
   const changes: ((input: readonly [number, number, number]) => readonly [number, number, number])[] = [];
   for (let bit = 0; bit < 32; bit++) {
     changes.push(([hash, stamp, word]) => [(hash ^ (1 << bit)) >>> 0, stamp, word]);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SLOT_COUNT, slotOf } from '../../../src/protocol/redis/slots.ts';
 import { END_OF_KEYS, FIRST_POSITION, pageOf, type ScanPosition } from '../../../src/storage/operations/key-page.ts';
@@ -19,9 +19,9 @@ function put(store: RecordStore, name: string): void {
 }
 
 describe('A scan in pages', () => {
-  it('returns each key that exists throughout exactly once, whatever happens to others', SLOW, () => {
+  it('returns each key that exists throughout exactly once, whatever happens to others', SLOW, async () => {
     const someNames = fc.uniqueArray(fc.string({ minLength: 1, maxLength: 8 }), { maxLength: 60 });
-    fc.assert(
+    await fc.assert(
       fc.property(someNames, fc.integer({ min: 1, max: 9 }), fc.nat(3), (names, limit, kept) => {
         const store = storeWith(names);
         const lasting = names.filter((_, i) => i % 4 >= kept);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { RecordStore } from '../../../src/storage/record-store.ts';
 import {
@@ -15,21 +15,25 @@ import { plain } from './records.ts';
 
 const shown = (record: StoredRecord) => ({ ...plain(record), counter: record.counter });
 
-test('a counter is its last SET and every increment that no SET or DEL has seen, whatever replicas do', SLOW, () => {
-  fc.assert(
-    fc.property(fc.array(aStep, { maxLength: 60, size: 'max' }), steps => {
-      const replicas = run(steps);
-      for (let from = 0; from < REPLICAS; from++) replicas.merge(0, from);
-      replicas.check(0);
-    }),
-    { numRuns: isLong ? 1500 : 400 },
-  );
-});
+test(
+  'a counter is its last SET and every increment that no SET or DEL has seen, whatever replicas do',
+  SLOW,
+  async () => {
+    await fc.assert(
+      fc.property(fc.array(aStep, { maxLength: 60, size: 'max' }), steps => {
+        const replicas = run(steps);
+        for (let from = 0; from < REPLICAS; from++) replicas.merge(0, from);
+        replicas.check(0);
+      }),
+      { numRuns: isLong ? 1500 : 400 },
+    );
+  },
+);
 
-test('merging counters is commutative, associative and idempotent', () => {
+test('merging counters is commutative, associative and idempotent', async () => {
   const aCommonStep = aStep.filter(([kind]) => kind !== 'collect');
   const steps = fc.array(fc.oneof({ weight: 4, arbitrary: aCommonStep }, anExpiryStep), { maxLength: 40, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, all => {
       const { actors, records } = run(all);
       const held = records.filter(record => record !== undefined);
@@ -44,40 +48,44 @@ test('merging counters is commutative, associative and idempotent', () => {
   );
 });
 
-test('a store equals replicas under mergeRecords, and the same version has the same digest and value', SLOW, () => {
-  const steps = fc.array(fc.oneof({ weight: 4, arbitrary: aStep }, anExpiryStep), { maxLength: 40, size: 'max' });
-  fc.assert(
-    fc.property(steps, all => {
-      const { actors, records } = run(all);
-      const held = records.filter(record => record !== undefined);
-      const at = [0, 7, Buffer.from('k')] as const;
-      const newStore = () => new RecordStore({ actors, hashKey: [1, 2] });
-      const [store, other] = [newStore(), newStore()];
-      let expected: StoredRecord | undefined;
-      for (const record of held) {
-        store.merge(...at, record);
-        expected = expected === undefined ? record : mergeRecords(actors, expected, record);
-        expect(shown(store.records.read(store.find(...at)))).toEqual(shown(expected));
-      }
-      for (const record of held.toReversed()) other.merge(...at, record);
-      expect(other.digests.bySlot.of(0)).toEqual(store.digests.bySlot.of(0));
-      for (const record of held) {
-        const single = newStore();
-        single.merge(...at, record);
-        const isEqual = String(single.digests.bySlot.of(0)) === String(store.digests.bySlot.of(0));
-        const wasDropped = [record, expected].some(each => each?.value === undefined && each?.expiry !== undefined);
-        if (isEqual && !wasDropped) expect(plain(record)?.value).toEqual(plain(expected)?.value);
-        expect(isVersion(record, storedVersionOf(store, store.find(...at)))).toBe(isEqual);
-      }
-      store.remove(...at);
-      expect(store.memory.usedBytes).toBe(0);
-    }),
-    { numRuns: isLong ? 1000 : 400 },
-  );
-});
+test(
+  'a store equals replicas under mergeRecords, and the same version has the same digest and value',
+  SLOW,
+  async () => {
+    const steps = fc.array(fc.oneof({ weight: 4, arbitrary: aStep }, anExpiryStep), { maxLength: 40, size: 'max' });
+    await fc.assert(
+      fc.property(steps, all => {
+        const { actors, records } = run(all);
+        const held = records.filter(record => record !== undefined);
+        const at = [0, 7, Buffer.from('k')] as const;
+        const newStore = () => new RecordStore({ actors, hashKey: [1, 2] });
+        const [store, other] = [newStore(), newStore()];
+        let expected: StoredRecord | undefined;
+        for (const record of held) {
+          store.merge(...at, record);
+          expected = expected === undefined ? record : mergeRecords(actors, expected, record);
+          expect(shown(store.records.read(store.find(...at)))).toEqual(shown(expected));
+        }
+        for (const record of held.toReversed()) other.merge(...at, record);
+        expect(other.digests.bySlot.of(0)).toEqual(store.digests.bySlot.of(0));
+        for (const record of held) {
+          const single = newStore();
+          single.merge(...at, record);
+          const isEqual = String(single.digests.bySlot.of(0)) === String(store.digests.bySlot.of(0));
+          const wasDropped = [record, expected].some(each => each?.value === undefined && each?.expiry !== undefined);
+          if (isEqual && !wasDropped) expect(plain(record)?.value).toEqual(plain(expected)?.value);
+          expect(isVersion(record, storedVersionOf(store, store.find(...at)))).toBe(isEqual);
+        }
+        store.remove(...at);
+        expect(store.memory.usedBytes).toBe(0);
+      }),
+      { numRuns: isLong ? 1000 : 400 },
+    );
+  },
+);
 
-test('a flush deletes what was begun before it, whether it comes before or after a merge', () => {
-  fc.assert(
+test('a flush deletes what was begun before it, whether it comes before or after a merge', async () => {
+  await fc.assert(
     fc.property(fc.array(aStep, { maxLength: 40, size: 'max' }), fc.nat(40), (all, flushedUpTo) => {
       const { actors, records } = run(all);
       const [a, b] = records;
@@ -97,10 +105,10 @@ test('a flush deletes what was begun before it, whether it comes before or after
   );
 });
 
-test('a flush that removes a counter leaves nothing of its earlier versions', () => {
+test('a flush that removes a counter leaves nothing of its earlier versions', async () => {
   const isKept = ([kind]: readonly [string, number, number]): boolean => kind === 'add' || kind === 'merge';
   const steps = fc.array(fc.oneof(aStep.filter(isKept), anExpiryStep, aFieldDeletion), { maxLength: 40, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, all => {
       const { actors, records } = run(all);
       const held = records.filter(record => record !== undefined);
@@ -113,14 +121,14 @@ test('a flush that removes a counter leaves nothing of its earlier versions', ()
   );
 });
 
-test('what a flush leaves of a deleted field does not depend on the flushes before', SLOW, () => {
+test('what a flush leaves of a deleted field does not depend on the flushes before', SLOW, async () => {
   const isOnField = ([kind]: readonly [string, number, number]): boolean =>
     kind === 'add' || kind === 'set' || kind === 'merge';
   const steps = fc.array(fc.oneof({ weight: 4, arbitrary: aStep.filter(isOnField) }, aFieldDeletion), {
     maxLength: 30,
     size: 'max',
   });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, fc.nat(15), fc.nat(15), (all, first, gap) => {
       const { actors, records } = run(all);
       const flush = (record: StoredRecord | undefined, upTo: number) => record && afterFlush(actors, record, upTo);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect } from 'vitest';
 import { EMPTY_VECTOR } from '../../../src/cluster/clocks/vector-clock.ts';
 import { parseUnits } from '../../../src/protocol/redis/decimals.ts';

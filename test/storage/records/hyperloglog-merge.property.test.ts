@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
 import { readerOf } from '../../../src/lib/byte-reader.ts';
@@ -13,8 +13,8 @@ const RUNS = { numRuns: isLong ? 3_000 : 200 };
 
 const shown = (record: StoredRecord | undefined) => record && { ...plain(record), counter: record.counter };
 
-test('a HyperLogLog has no addition that a removal has seen, and all that followed every removal', SLOW, () => {
-  fc.assert(
+test('a HyperLogLog has no addition that a removal has seen, and all that followed every removal', SLOW, async () => {
+  await fc.assert(
     fc.property(stepsWithout(), steps => {
       const replicas = new Replicas();
       for (const step of steps) {
@@ -28,8 +28,8 @@ test('a HyperLogLog has no addition that a removal has seen, and all that follow
   );
 });
 
-test('merging HyperLogLogs is commutative, associative and idempotent, byte for byte', SLOW, () => {
-  fc.assert(
+test('merging HyperLogLogs is commutative, associative and idempotent, byte for byte', SLOW, async () => {
+  await fc.assert(
     fc.property(stepsWithout('collect'), steps => {
       const { actors, records } = run(steps);
       if (records.length < 3) return;
@@ -43,43 +43,47 @@ test('merging HyperLogLogs is commutative, associative and idempotent, byte for 
   );
 });
 
-test('a store merges decoded HyperLogLogs as mergeRecords does, and equal versions have equal bytes', SLOW, () => {
-  fc.assert(
-    fc.property(stepsWithout(), steps => {
-      const replicas = run(steps);
-      const { actors, records } = replicas;
-      const codec = new RecordCodec(actors);
-      const store = replicas.newStore();
-      let expected: StoredRecord | undefined;
-      for (const record of records) {
-        const out = new ByteWriter();
-        codec.writeVersion(out, record);
-        out.raw(record.value ?? Buffer.of());
-        store.merge(...AT, codec.readToEnd(readerOf(out.view())));
-        out.view().fill(0);
-        expected = expected === undefined ? record : mergeRecords(actors, expected, record);
-        expect(shown(recordIn(store))).toEqual(shown(expected));
-      }
-      const digest = String(store.digests.bySlot.of(0));
-      for (const other of replicas.stores) {
-        const record = recordIn(other);
-        if (record === undefined) continue;
-        const isEqual = String(other.digests.bySlot.of(0)) === digest;
-        expect(isVersion(record, storedVersionOf(store, store.find(...AT)))).toBe(isEqual);
-        if (isEqual && !steps.some(([kind]) => kind === 'drop'))
-          expect(plain(record)?.value).toEqual(plain(expected)?.value);
-      }
-      store.expiry.dropExpiredValue(...AT, EXPIRY_MS);
-      expect(String(store.digests.bySlot.of(0))).toBe(digest);
-      store.remove(...AT);
-      expect(store.memory.usedBytes).toBe(0);
-    }),
-    RUNS,
-  );
-});
+test(
+  'a store merges decoded HyperLogLogs as mergeRecords does, and equal versions have equal bytes',
+  SLOW,
+  async () => {
+    await fc.assert(
+      fc.property(stepsWithout(), steps => {
+        const replicas = run(steps);
+        const { actors, records } = replicas;
+        const codec = new RecordCodec(actors);
+        const store = replicas.newStore();
+        let expected: StoredRecord | undefined;
+        for (const record of records) {
+          const out = new ByteWriter();
+          codec.writeVersion(out, record);
+          out.raw(record.value ?? Buffer.of());
+          store.merge(...AT, codec.readToEnd(readerOf(out.view())));
+          out.view().fill(0);
+          expected = expected === undefined ? record : mergeRecords(actors, expected, record);
+          expect(shown(recordIn(store))).toEqual(shown(expected));
+        }
+        const digest = String(store.digests.bySlot.of(0));
+        for (const other of replicas.stores) {
+          const record = recordIn(other);
+          if (record === undefined) continue;
+          const isEqual = String(other.digests.bySlot.of(0)) === digest;
+          expect(isVersion(record, storedVersionOf(store, store.find(...AT)))).toBe(isEqual);
+          if (isEqual && !steps.some(([kind]) => kind === 'drop'))
+            expect(plain(record)?.value).toEqual(plain(expected)?.value);
+        }
+        store.expiry.dropExpiredValue(...AT, EXPIRY_MS);
+        expect(String(store.digests.bySlot.of(0))).toBe(digest);
+        store.remove(...AT);
+        expect(store.memory.usedBytes).toBe(0);
+      }),
+      RUNS,
+    );
+  },
+);
 
-test('a flush leaves the same registers, whether it comes before or after a merge', SLOW, () => {
-  fc.assert(
+test('a flush leaves the same registers, whether it comes before or after a merge', SLOW, async () => {
+  await fc.assert(
     fc.property(stepsWithout('drop', 'add'), fc.nat(15), (steps, upTo) => {
       const { actors, records } = run(steps);
       const [a, b] = records;

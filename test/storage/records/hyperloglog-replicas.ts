@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect } from 'vitest';
 import type { Dot } from '../../../src/cluster/clocks/vector-clock.ts';
 import { HyperLogLog, isHyperLogLog, REGISTERS } from '../../../src/protocol/hyperloglog/hyperloglog.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { compareDots, EMPTY_VECTOR, MAX_VECTOR_ENTRIES } from '../../../src/cluster/clocks/vector-clock.ts';
 import { mergeRecords, NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
@@ -7,8 +7,8 @@ import { aRecord, plain, someActors, valueOfDot } from './records.ts';
 const actors = someActors();
 const merge = (a: StoredRecord, b: StoredRecord) => mergeRecords(actors, a, b);
 
-test('merge is commutative', () => {
-  fc.assert(
+test('merge is commutative', async () => {
+  await fc.assert(
     fc.property(aRecord, aRecord, (a, b) => {
       expect(plain(merge(a, b))).toEqual(plain(merge(b, a)));
     }),
@@ -16,8 +16,8 @@ test('merge is commutative', () => {
   );
 });
 
-test('merge is associative, even for full vectors and equal timestamps', () => {
-  fc.assert(
+test('merge is associative, even for full vectors and equal timestamps', async () => {
+  await fc.assert(
     fc.property(aRecord, aRecord, aRecord, (a, b, c) => {
       expect(plain(merge(merge(a, b), c))).toEqual(plain(merge(a, merge(b, c))));
     }),
@@ -25,8 +25,8 @@ test('merge is associative, even for full vectors and equal timestamps', () => {
   );
 });
 
-test('merge is idempotent', () => {
-  fc.assert(
+test('merge is idempotent', async () => {
+  await fc.assert(
     fc.property(aRecord, aRecord, (a, b) => {
       expect(plain(merge(a, a))).toEqual(plain(a));
       expect(plain(merge(merge(a, b), b))).toEqual(plain(merge(a, b)));
@@ -35,9 +35,9 @@ test('merge is idempotent', () => {
   );
 });
 
-test('many records merge to the same one in any order: the greatest dot, with the newest other writes in its vector', () => {
+test('many records merge to the same one in any order: the greatest dot, with the newest other writes in its vector', async () => {
   const bunch = fc.array(aRecord, { minLength: 1, maxLength: 25 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       bunch.chain(records =>
         fc.tuple(fc.constant(records), fc.shuffledSubarray(records, { minLength: records.length })),
@@ -62,8 +62,8 @@ test('many records merge to the same one in any order: the greatest dot, with th
   );
 });
 
-test('a vector never contains its own actor, a timestamp above its dot, or more than eight entries', () => {
-  fc.assert(
+test('a vector never contains its own actor, a timestamp above its dot, or more than eight entries', async () => {
+  await fc.assert(
     fc.property(fc.array(aRecord, { minLength: 1, maxLength: 30 }), records => {
       const merged = records.reduce(merge);
       expect(merged.vector.size).toBeLessThanOrEqual(MAX_VECTOR_ENTRIES);

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type ActorIndex, Actors } from '../../../src/cluster/clocks/actors.ts';
 import type { Stamp } from '../../../src/cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../../src/cluster/clocks/vector-clock.ts';

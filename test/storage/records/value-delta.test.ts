@@ -1,13 +1,13 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { applyDelta, deltaBetween } from '../../../src/storage/records/value-delta.ts';
 
 const BASE = { actor: 0, stamp: 1 };
 
-it('a delta yields the value that it was made for, and holds little besides the changes', () => {
+it('a delta yields the value that it was made for, and holds little besides the changes', async () => {
   const length = fc.integer({ min: 0, max: 30_000 });
   const edits = fc.array(fc.tuple(fc.nat(30_000), fc.nat(255)), { maxLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(length, length, edits, (beforeLength, afterLength, changes) => {
       const before = Buffer.alloc(beforeLength, 'abc');
       const after = Buffer.concat([before], afterLength);

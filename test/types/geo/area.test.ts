@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { type Area, cellsOf, distanceWithin } from '../../../src/types/geo/area.ts';
 import { cellAt, decodePoint, type GeoPoint, MAX_STEPS, scoreOf, scoresIn } from '../../../src/types/geo/geohash.ts';
@@ -21,8 +21,8 @@ const near = ({ longitude, latitude }: GeoPoint, east: number, north: number): G
   latitude: Math.max(-85, Math.min(85, latitude + north)),
 });
 
-it('A point encodes to a score that decodes to less than a metre away', () => {
-  fc.assert(
+it('A point encodes to a score that decodes to less than a metre away', async () => {
+  await fc.assert(
     fc.property(point(85), given => {
       const found = decodePoint(scoreOf(cellAt(given, MAX_STEPS)));
       expect(distanceWithin({ centre: given, shape: { kind: 'circle', radius: 1 } }, found)).toBeDefined();
@@ -30,13 +30,13 @@ it('A point encodes to a score that decodes to less than a metre away', () => {
   );
 });
 
-it('The cells of an area cover every point within it', () => {
+it('The cells of an area cover every point within it', async () => {
   const offsets = fc.tuple(
     fc.double({ min: -30, max: 30, noNaN: true }),
     fc.double({ min: -30, max: 30, noNaN: true }),
   );
   let within = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(point(60), shape, fc.array(offsets, { minLength: 20, maxLength: 20 }), (centre, form, moves) => {
       const area: Area = { centre, shape: form };
       const spans = cellsOf(area).map(cell => [scoreOf(cell), scoreOf(cell) + scoresIn(cell.steps)] as const);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { asin, cos, sin } from '../../../src/types/geo/trigonometry.ts';
 
@@ -8,9 +8,9 @@ it.each([
   ['sin', sin, Math.sin, 7],
   ['cos', cos, Math.cos, 7],
   ['asin', asin, Math.asin, 1],
-] as const)("%s differs from the runtime's result by rounding only", (name, ours, theirs, most) => {
+] as const)("%s differs from the runtime's result by rounding only", async (name, ours, theirs, most) => {
   const numbers = fc.double({ min: name === 'asin' ? 0 : -most, max: most, noNaN: true });
-  fc.assert(
+  await fc.assert(
     fc.property(numbers, x => Math.abs(ours(x) - theirs(x)) <= ROUNDING * Math.max(Math.abs(theirs(x)), 1e-2)),
     { numRuns: 5_000 },
   );

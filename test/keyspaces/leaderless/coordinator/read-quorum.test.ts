@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Peer } from '../../../../src/cluster/peers/peer.ts';
 import {
@@ -33,9 +33,9 @@ function quorumOf(need: number, own: ReplicaState, ...others: readonly Other[]):
 }
 
 describe('A read quorum', () => {
-  it('is reached by R responses of replicas that are not rebuilding, in any order', () => {
+  it('is reached by R responses of replicas that are not rebuilding, in any order', async () => {
     const answer = fc.constantFrom<ReplicaState>('complete', 'missing-tail', 'rebuilding');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 5 }), answer, fc.array(answer, { maxLength: 8 }), (need, own, others) => {
         const quorum = quorumOf(need, own, ...others);
         const counted = [own, ...others].filter(each => each !== 'rebuilding').length;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ReplayWindow } from '../../../../src/keyspaces/leaderless/coordinator/replay-window.ts';
 import { SLOW } from '../../../support/long.ts';
@@ -22,13 +22,13 @@ class ReferenceWindow {
 }
 
 describe('A replay window', () => {
-  it('accepts every number once and none below the window, like the reference', SLOW, () => {
+  it('accepts every number once and none below the window, like the reference', SLOW, async () => {
     const step = fc.oneof(
       { weight: 20, arbitrary: fc.integer({ min: 1, max: 3 }) },
       { weight: 5, arbitrary: fc.integer({ min: -40, max: 0 }) },
       { weight: 1, arbitrary: fc.integer({ min: 1, max: 80 }) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 100, max: 2 ** 40 }),
         fc.array(step, { maxLength: 300, size: 'max' }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   dbOf,
@@ -22,8 +22,8 @@ const fewHints = fc
   .map(({ slot, hash }) => toHint(0, slot, hash));
 
 describe('A hint', () => {
-  it('is one safe integer that contains keyspace, slot and hash', () => {
-    fc.assert(
+  it('is one safe integer that contains keyspace, slot and hash', async () => {
+    await fc.assert(
       fc.property(hints, ({ db, slot, hash }) => {
         const hint = toHint(db, slot, hash);
         expect(Number.isSafeInteger(hint)).toBe(true);
@@ -34,9 +34,9 @@ describe('A hint', () => {
 });
 
 describe('A queue of hints', () => {
-  it('returns what was added, first in, first out, and never finds a hint that is not in it', () => {
+  it('returns what was added, first in, first out, and never finds a hint that is not in it', async () => {
     const steps = fc.array(fc.oneof(fewHints, fc.constant('take' as const)), { maxLength: 200 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, all => {
         const queue = new HintQueue();
         const expected: { hint: Hint; second: number }[] = [];
@@ -57,12 +57,12 @@ describe('A queue of hints', () => {
     );
   });
 
-  it('drops unwanted hints block by block after a change of the ring, keeps their order, and returns none from unchecked blocks', () => {
+  it('drops unwanted hints block by block after a change of the ring, keeps their order, and returns none from unchecked blocks', async () => {
     const step = fc.oneof(
       { weight: 4, arbitrary: fc.integer({ min: 1, max: 5_000 }) },
       fc.constantFrom('uncheck', 'check', 'take' as const),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), fc.integer({ min: 1, max: 9 }), (steps, share) => {
         const queue = new HintQueue();
         const isWanted = (hint: Hint) => hashOfHint(hint) % share === 0;
@@ -168,9 +168,9 @@ describe('A queue of hints', () => {
     expect(queue.size - 40_000).toBeLessThanOrEqual(2 * Math.ceil(40_000 / 8192));
   });
 
-  it('knows its oldest hint, wherever that is', () => {
+  it('knows its oldest hint, wherever that is', async () => {
     const batch = fc.record({ count: fc.integer({ min: 1, max: 6_000 }), second: fc.option(fc.nat(99), { freq: 3 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(batch, { maxLength: 12 }), batches => {
         const queue = new HintQueue();
         const seconds: number[] = [];

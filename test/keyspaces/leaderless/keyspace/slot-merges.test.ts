@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Peer } from '../../../../src/cluster/peers/peer.ts';
 import { SlotMerges } from '../../../../src/keyspaces/leaderless/keyspace/slot-merges.ts';
@@ -105,9 +105,9 @@ describe('The merges of a slot', () => {
     expect(alone.slotsLeft).toBe(0);
   });
 
-  it('agree with a reference that keeps a set of peers for each slot', () => {
+  it('agree with a reference that keeps a set of peers for each slot', async () => {
     const merge = fc.tuple(fc.nat(3), fc.constantFrom(...PEERS), fc.boolean());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 4 }), fc.array(merge, { maxLength: 40 }), (needed, steps) => {
         const merges = mergesOf(needed);
         const slots = [0, 1, 2, 3].map(() => ({ any: new Set<Peer>(), complete: new Set<Peer>() }));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { BatchDone } from '../../../../src/keyspaces/strong/requests/batch.ts';
 import { Batcher } from '../../../../src/keyspaces/strong/requests/batcher.ts';
@@ -150,9 +150,9 @@ describe('Connections', () => {
     expect([queue.next(), queue.next(), queue.next()].map(({ length }) => length)).toEqual([2, 1 + (1 << 20), 2]);
   });
 
-  it('get one reply to each command, in order', () => {
+  it('get one reply to each command, in order', async () => {
     const step = fc.oneof(fc.constantFrom('a', 'aaa', 'b', 'bb', 'c', 'abort'), fc.nat(6));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60, size: 'max' }), steps => {
         const driven = new Driven();
         const sent: string[] = [];

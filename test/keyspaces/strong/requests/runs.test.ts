@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { VoterRouter } from '../../../../src/keyspaces/strong/requests/voter-router.ts';
 import { ReplyWriter } from '../../../../src/protocol/resp/reply-writer.ts';
@@ -57,7 +57,7 @@ const PIPELINE = fc
   .map(calls => calls.flatMap(([lines, key]) => lines.replaceAll('#', key).split(';')));
 
 /** Compares pipelines with the same commands sent one at a time. */
-function compareWithSingleCommands(nodes: ShardedNodes, name: string): void {
+async function compareWithSingleCommands(nodes: ShardedNodes, name: string): Promise<void> {
   const outcomeOf = (pipelines: readonly (readonly string[])[]) => {
     const operator = nodes.client(name, 'FLUSHALL', 'CONFIG RESETSTAT');
     const client = nodes.client(name);
@@ -66,29 +66,29 @@ function compareWithSingleCommands(nodes: ShardedNodes, name: string): void {
     const counts = info.match(/\w+:(?:calls|count)=\d+|_calls=\d+|keyspace_(?:hits|misses):\d+/g);
     return { replies: replies.join(' ').split(/\s+/), counts };
   };
-  fc.assert(
+  await fc.assert(
     fc.property(PIPELINE, lines => void expect(outcomeOf([lines])).toEqual(outcomeOf(lines.map(line => [line])))),
     { numRuns: 15, endOnFailure: true },
   );
 }
 
 describe('A pipeline has the replies and statistics of its commands sent one at a time', () => {
-  it('on a voter, and on a node that forwards them', () => {
+  it('on a voter, and on a node that forwards them', async () => {
     const nodes = cluster({}, 4);
     const [voters, others] = [true, false].map(isVoter =>
       [...nodes.nodes.keys()].filter(name => nodes.keyspaceOf(name).group.isVoter === isVoter),
     );
-    compareWithSingleCommands(nodes, voters![0]!);
-    compareWithSingleCommands(nodes, others![0]!);
+    await compareWithSingleCommands(nodes, voters![0]!);
+    await compareWithSingleCommands(nodes, others![0]!);
     nodes.advance(2_000);
     expect(new Set(voters!.map(name => nodes.keyspaceOf(name).group.machine.replica.header.digest)).size).toBe(1);
   });
 
   it('with shards', SLOW, () => compareWithSingleCommands(cluster({ shards: 2 }, 1), 'n1'));
 
-  it('unless the errors in a run go unnoticed', () => {
+  it('unless the errors in a run go unnoticed', async () => {
     plant(ReplyWriter.prototype, 'isErrorAt', { value: () => false });
-    expect(() => compareWithSingleCommands(cluster({}, 1), 'n1')).toThrow('Property failed');
+    await expect(compareWithSingleCommands(cluster({}, 1), 'n1')).rejects.toThrow('Property failed');
   });
 });
 
