@@ -262,12 +262,13 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
 function statisticsOf(node: ServerParts, ports: NodePorts): Record<string, string | number> {
   const denied = node.users.log.counts;
   const { clients } = node.clients.tracking;
+  const { errorsByCode: _, ...clientCounters } = node.clients.counters;
   const cpu = ports.process.cpuSeconds();
   const compiled = ports.scriptCompiler?.stats;
   return {
     ...node.counters,
     ...(node.cluster?.gauges() ?? NO_GAUGES),
-    ...node.clients.counters,
+    ...clientCounters,
     ...node.clients.rates.perSecond(),
     // Named as in Redis 7.2 and Valkey.
     aclAccessDeniedAuth: denied.auth,

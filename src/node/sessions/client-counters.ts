@@ -18,12 +18,8 @@ export class ClientCounters implements ErrorObserver {
   keyspaceHits = 0;
   keyspaceMisses = 0;
   totalErrorReplies = 0;
-  readonly #errorsByCode = new Map<string, number>();
-
   /** Error replies by code, such as `OOM`, in latin1. */
-  get errorsByCode(): ReadonlyMap<string, number> {
-    return this.#errorsByCode;
-  }
+  readonly errorsByCode = new Map<string, number>();
 
   reset(): void {
     this.totalConnectionsReceived = 0;
@@ -34,7 +30,7 @@ export class ClientCounters implements ErrorObserver {
     this.keyspaceHits = 0;
     this.keyspaceMisses = 0;
     this.totalErrorReplies = 0;
-    this.#errorsByCode.clear();
+    this.errorsByCode.clear();
   }
 
   countError(text: string): void {
@@ -42,12 +38,12 @@ export class ClientCounters implements ErrorObserver {
     const length = text.indexOf(' ');
     // `INFO` has a line for each code.
     const code = length > 0 && length <= MAX_CODE_LENGTH ? text.slice(0, length).replaceAll(/[#:\r\n]/g, '_') : 'ERR';
-    const isCounted = this.#errorsByCode.has(code) || this.#errorsByCode.size < MAX_ERROR_CODES;
+    const isCounted = this.errorsByCode.has(code) || this.errorsByCode.size < MAX_ERROR_CODES;
     const counted = isCounted ? code : OTHER_CODES;
-    const count = this.#errorsByCode.get(counted);
-    if (count !== undefined) this.#errorsByCode.set(counted, count + 1);
+    const count = this.errorsByCode.get(counted);
+    if (count !== undefined) this.errorsByCode.set(counted, count + 1);
     // Copy: in V8 a substring is a view that retains the whole string.
-    else this.#errorsByCode.set(Buffer.from(counted, 'latin1').toString('latin1'), 1);
+    else this.errorsByCode.set(Buffer.from(counted, 'latin1').toString('latin1'), 1);
   }
 
   countReads(hits: number, misses: number): void {
