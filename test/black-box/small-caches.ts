@@ -9,8 +9,8 @@ import { join } from 'node:path';
 const BOUNDS: readonly (readonly [name: string, usual: string, small: number])[] = [
   ['MAX_CACHED_STEMS', '8192', 128],
   ['MAX_CACHED_PATHS', '256', 16],
-  // The slow log
-  ['#maxLength', '128', 8],
+  // The slow log: a private field, which the bundler gives a suffix
+  [String.raw`maxLength\$\d+`, '128', 8],
   // Compiled scripts
   ['MAX_SCRIPTS', '1e3', 64],
   // Hot keys

@@ -1,5 +1,6 @@
 /** The bundler rewrites the code (decision 0038), so its output is compared with the sources. */
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { TestCluster } from '../e2e/test-cluster.ts';
 import { SLOW } from '../support/long.ts';
 import { CoterieProcess, coterie } from './coterie-process.ts';
 
@@ -21,5 +22,13 @@ describe('The bundle', () => {
     expect([sources.status, (await bundle.ended).status], sources.stderr + bundle.stderr).toEqual([0, 0]);
     expect(reportsIn(sources.stdout)).toHaveLength(2);
     expect(reportsIn(bundle.stdout)).toEqual(reportsIn(sources.stdout));
+  });
+
+  it('shows no private field of a class in INFO', async () => {
+    const cluster = await TestCluster.start(1);
+    onTestFinished(() => cluster.stop());
+    const info = await cluster.client(0).info('everything');
+    expect(info).toContain('total_commands_processed:');
+    expect(info.match(/^.*\w\$\d.*$/gm)).toBeNull();
   });
 });
