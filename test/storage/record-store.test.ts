@@ -7,6 +7,7 @@ import { SLOT_COUNT, slotOf } from '../../src/protocol/redis/slots.ts';
 import { PAGE_BYTES } from '../../src/storage/allocator/size-classes.ts';
 import { Slab } from '../../src/storage/allocator/slab.ts';
 import { SlabPage } from '../../src/storage/allocator/slab-page.ts';
+import { PackedRecords } from '../../src/storage/hash-table/packed-records.ts';
 import { EMPTY_DIGEST } from '../../src/storage/merkle/contribution.ts';
 import { RecordStore } from '../../src/storage/record-store.ts';
 import { NEVER, type StoredRecord } from '../../src/storage/records/record.ts';
@@ -133,6 +134,33 @@ describe('a write', () => {
     store.put(...at('k'), record);
     expect(store.records.read(find('k'))).toEqual(record);
     expect(() => store.put(...at('k'), record)).toThrow('Invariant 2');
+  });
+
+  test('of the same actor replaces a value in place, with all effects of any other write', () => {
+    const changes: string[] = [];
+    const other = store.createEmpty();
+    store.putValue(...at('k'), Buffer.from('1'), 10, PEER, NEVER);
+    store.putValue(...at('k'), Buffer.from('2'), 11, ME, NEVER);
+    store.watcher = { changed: (_, key) => void changes.push(`watched ${key}`), changedAll() {} };
+    const recordStored = (_: number, key: Uint8Array, { value }: StoredRecord): void =>
+      void changes.push(`${key} = ${value}`);
+    store.setJournal({ recordStored, recordRemoved() {}, slotDropped() {}, cleared() {} });
+    const replace = vi.spyOn(PackedRecords.prototype, 'replace');
+    store.putValue(...at('k'), Buffer.from('33'), 12, ME, NEVER);
+    const record = {
+      dot: { actor: ME, stamp: 13 },
+      value: Buffer.from('444'),
+      vector: EMPTY_VECTOR,
+      expiry: undefined,
+    };
+    expect([store.merge(...at('k'), record), store.wasConflict, store.hasLearned]).toEqual(['stored', false, true]);
+    expect(replace).not.toHaveBeenCalled();
+    expect(changes).toEqual(['watched k', 'k = 33', 'watched k', 'k = 444']);
+    expect(store.records.read(find('k'))).toEqual({ ...record, vector: new Map([[PEER, 10]]) });
+    const [slot] = at('k');
+    other.merge(...at('k'), record);
+    expect(store.digests.bySlot.of(slot)).toEqual(other.digests.bySlot.of(slot));
+    expect(store.accounts.newestStampIn(slot)).toBe(13);
   });
 
   test('may change the size of a record in any way', () => {

@@ -79,8 +79,7 @@ export class Blobs {
     const location = this.#locationOf(ref);
     if (location !== INLINE) return location === IN_BUFFER ? this.#buffers.get(ref)! : this.view(location);
     const page = this.slab.pageOf(ref);
-    const start = page.byteOffset(ref) + HEADER_BYTES;
-    return page.bytes.subarray(start, start + this.lengthOf(ref));
+    return page.view(page.byteOffset(ref) + HEADER_BYTES, this.lengthOf(ref));
   }
 
   free(ref: BlobRef): void {

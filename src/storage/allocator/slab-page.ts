@@ -1,4 +1,4 @@
-import { markReused } from '../../lib/own-bytes.ts';
+import { bufferView, markReused } from '../../lib/own-bytes.ts';
 import { poison } from '../../lib/poison.ts';
 import { blockBytesOf, MAX_BLOCKS_PER_PAGE } from './size-classes.ts';
 
@@ -27,6 +27,8 @@ export class SlabPage {
   /** The same memory in units of 4 and 8 bytes, in this machine's byte order. It never leaves the process. */
   readonly words: Uint32Array;
   readonly doubles: Float64Array;
+  /** A cache of `bytes.buffer`, which is slow. */
+  readonly #memory: ArrayBufferLike;
   index = 0;
   sizeClass = 0;
   blockBytes = 0;
@@ -47,7 +49,12 @@ export class SlabPage {
     this.bytes = Buffer.allocUnsafeSlow(bytes);
     this.words = new Uint32Array(this.bytes.buffer, 0, bytes / 4);
     this.doubles = new Float64Array(this.bytes.buffer, 0, bytes / 8);
-    markReused(this.bytes.buffer);
+    this.#memory = this.bytes.buffer;
+    markReused(this.#memory);
+  }
+
+  view(start: number, length: number): Buffer {
+    return bufferView(this.#memory, start, length);
   }
 
   /** The index of a block in `bytes`. */

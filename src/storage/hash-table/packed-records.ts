@@ -1,5 +1,5 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
-import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { type Dot, EMPTY_VECTOR, type VersionVector } from '../../cluster/clocks/vector-clock.ts';
 import { assert } from '../../lib/assert.ts';
 import { copyBytes } from '../../lib/byte-range.ts';
@@ -45,7 +45,7 @@ export type RecordRef = BlockRef;
 /** `PackedRecords` without the changes that must go through the store. */
 export type RecordReader = Omit<
   PackedRecords,
-  'add' | 'replace' | 'reuse' | 'remove' | 'relocateBlobs' | 'blobs' | 'clear' | 'countHit'
+  'add' | 'replace' | 'reuse' | 'replaceValue' | 'remove' | 'relocateBlobs' | 'blobs' | 'clear' | 'countHit'
 >;
 
 /** Up to this many bytes a loop is faster than creating a view and copying that. */
@@ -92,6 +92,29 @@ export class PackedRecords {
     return moved;
   }
 
+  /**
+   * Gives a record without an expiry or a counter a later value of the same actor, in place. Counts as a hit.
+   *
+   * @returns the former timestamp; `NO_STAMP`, without a change, for any other record, or if the value needs another block.
+   */
+  replaceValue(ref: RecordRef, value: Uint8Array, stamp: Stamp, actor: ActorIndex): Stamp {
+    const page = this.#slab.pageOf(ref);
+    const { words, doubles } = page;
+    const at = page.wordOffset(ref);
+    const header = words[at + 1]!;
+    const keyLength = words[at]! & LENGTH_MASK;
+    const former = doubles[page.doubleOffset(ref) + 1]!;
+    const valueAt = prefixBytes(header & SHAPE_MASK) + keyLength;
+    if ((header & SHAPE_MASK & ~VECTOR_MASK) !== HAS_VALUE || actorIn(header) !== actor || former >= stamp)
+      return NO_STAMP;
+    if (value.length > MAX_INLINE_VALUE || !this.#slab.fits(ref, valueAt + value.length)) return NO_STAMP;
+    words[at] = (value.length << LENGTH_BITS) | keyLength;
+    doubles[page.doubleOffset(ref) + 1] = stamp;
+    copyBytes(value, 0, page.bytes, page.byteOffset(ref) + valueAt, value.length);
+    this.countHit(ref);
+    return former;
+  }
+
   /** Reads the header of the cursor's record. */
   decode(cursor: RecordCursor): void {
     const { ref } = cursor;
@@ -99,7 +122,7 @@ export class PackedRecords {
     const lengths = page.words[page.wordOffset(ref)]!;
     const header = page.words[page.wordOffset(ref) + 1]!;
     const large = header & LARGE ? this.#largeValue(ref) : undefined;
-    cursor.actor = (header >>> ACTOR_SHIFT) & (MAX_ACTORS - 1);
+    cursor.actor = actorIn(header);
     cursor.expiryAtMs = header & EXPIRES ? page.doubles[page.doubleOffset(ref) + 2]! : NEVER;
     cursor.bytes = large ?? page.bytes;
     cursor.start =
@@ -231,7 +254,7 @@ export class PackedRecords {
 
   actorOf(ref: RecordRef): ActorIndex {
     const page = this.#slab.pageOf(ref);
-    return (page.words[page.wordOffset(ref) + 1]! >>> ACTOR_SHIFT) & (MAX_ACTORS - 1);
+    return actorIn(page.words[page.wordOffset(ref) + 1]!);
   }
 
   /** The record's hit counter (`hit-counter.ts`). Reads and overwrites raise it, and eviction lowers it. */
@@ -394,7 +417,7 @@ export class PackedRecords {
     if (this.#hasLargeKey(ref, shape)) return this.blobs.view(this.#blobOf(ref, KEY_BLOB));
     const page = this.#slab.pageOf(ref);
     const start = page.byteOffset(ref) + prefixBytes(shape);
-    return page.bytes.subarray(start, start + (page.words[page.wordOffset(ref)]! & LENGTH_MASK));
+    return page.view(start, page.words[page.wordOffset(ref)]! & LENGTH_MASK);
   }
 
   /** Allocates no view. Arbitrary for an empty key. */
@@ -438,8 +461,7 @@ export class PackedRecords {
     const large = this.#largeValue(ref);
     if (large !== undefined) return large;
     const page = this.#slab.pageOf(ref);
-    const start = this.#valueStart(ref, page);
-    return page.bytes.subarray(start, start + (page.words[page.wordOffset(ref)]! >>> LENGTH_BITS));
+    return page.view(this.#valueStart(ref, page), page.words[page.wordOffset(ref)]! >>> LENGTH_BITS);
   }
 
   /** A value that the caller may keep: a copy, or the immutable large Buffer. Undefined for a tombstone. */
@@ -513,6 +535,10 @@ export class PackedRecords {
     if (!hasKey) copyBytes(key, 0, bytes, start, keyLength);
     if (valueLength > 0) copyBytes(draft.value!, 0, bytes, start + keyLength, valueLength);
   }
+}
+
+function actorIn(header: number): ActorIndex {
+  return (header >>> ACTOR_SHIFT) & (MAX_ACTORS - 1);
 }
 
 function inlineKeyLength(key: Uint8Array): number {

@@ -12,7 +12,9 @@ const newestAt = (slot: number): number => 3 * slot + 1;
 const oldestAt = (slot: number): number => 3 * slot + 2;
 
 /** `SlotAccounts` without the changes that must go through the store. */
-export type AccountsReader = Readonly<Omit<SlotAccounts, 'add' | 'remove' | 'drop' | 'clear' | 'setOldestStamp'>>;
+export type AccountsReader = Readonly<
+  Omit<SlotAccounts, 'add' | 'addStamp' | 'remove' | 'drop' | 'clear' | 'setOldestStamp'>
+>;
 
 /**
  * Counts a keyspace's records, values and expiring values, and bounds each slot's timestamps. Call `add` after a record
@@ -113,12 +115,15 @@ export class SlotAccounts {
   }
 
   add(slot: number, ref: RecordRef): void {
-    const stamp = this.#records.stampOf(ref);
     const oldest = this.#records.beginningOf(ref);
-    const newest = this.newestStampIn(slot);
-    if (oldest < this.oldestStampIn(slot) || newest === NO_STAMP) this.setOldestStamp(slot, oldest);
-    if (stamp > newest) this.#valuesAndStamps.set(newestAt(slot), stamp);
+    if (oldest < this.oldestStampIn(slot) || this.newestStampIn(slot) === NO_STAMP) this.setOldestStamp(slot, oldest);
+    this.addStamp(slot, this.#records.stampOf(ref));
     this.#count(slot, ref, 1);
+  }
+
+  /** Takes the place of `remove` and `add` if a value was replaced by a later one, and neither expires. */
+  addStamp(slot: number, stamp: Stamp): void {
+    if (stamp > this.newestStampIn(slot)) this.#valuesAndStamps.set(newestAt(slot), stamp);
   }
 
   remove(slot: number, ref: RecordRef): void {

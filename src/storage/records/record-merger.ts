@@ -103,9 +103,7 @@ export class RecordMerger {
       this.draft.setVersion(incoming);
       this.draft.vector.addAll(held.vector);
       this.draft.vector.bound(this.#actors, incoming.dot.actor);
-      this.#isConflict = false;
-      this.#changed = true;
-      return 'stored';
+      return this.succeeded();
     }
     const [heldBase, base] = [baseOf(held), baseOf(incoming)];
     const order = compareBases(this.#actors, heldBase, base);
@@ -119,6 +117,13 @@ export class RecordMerger {
     const isReplacement = isSameDot(base.base, incoming.dot);
     if (order > 0 && isReplacement) return 'behind';
     return this.#changed ? 'stored' : 'same';
+  }
+
+  /** Ends a merge whose incoming record is a successor of the stored one. */
+  succeeded(): MergeOutcome {
+    this.#isConflict = false;
+    this.#changed = true;
+    return 'stored';
   }
 
   /** Whether the last `merge` left a draft that differs from the stored record. */
