@@ -42,6 +42,15 @@ export class Prefetcher {
 
   /** Prefetches up to `MAX_EXPECTED` keys, whose bytes must not change afterwards. */
   lookAhead(keys: readonly (Uint8Array | undefined)[]): void {
+    this.#lookAhead(keys, false);
+  }
+
+  /** Also prefetches the accounts and digests of the keys' slots. */
+  lookAheadOfWrites(keys: readonly Uint8Array[]): void {
+    this.#lookAhead(keys, true);
+  }
+
+  #lookAhead(keys: readonly (Uint8Array | undefined)[], areWritten: boolean): void {
     this.#hasher.clear();
     let count = 0;
     for (const key of keys) {
@@ -50,19 +59,15 @@ export class Prefetcher {
       this.#slots[count] = slot;
       this.#hashes[count++] = this.#hasher.hashAhead(key, slot);
     }
-    // In a loop of its own, because finding a slot's table misses the cache too.
-    for (let i = 0; i < count; i++) this.#index.expect(this.#slots[i]!, this.#hashes[i]!);
-    this.#index.load();
-  }
-
-  /** Also prefetches the accounts and digests of the keys' slots. */
-  lookAheadOfWrites(keys: readonly Uint8Array[]): void {
-    this.lookAhead(keys);
+    // The arrays by slot miss the cache too. The shorter a loop, the more of its misses overlap.
     let sum = 0;
-    for (let i = 0; i < Math.min(keys.length, MAX_EXPECTED); i++) {
+    for (let i = 0; i < count; i++) {
       const slot = this.#slots[i]!;
-      sum ^= this.#accounts.keysIn(slot) ^ (this.#digests?.lowWordOf(slot) ?? 0);
+      sum ^= this.#index.touch(slot);
+      if (areWritten) sum ^= this.#accounts.keysIn(slot) ^ (this.#digests?.lowWordOf(slot) ?? 0);
     }
     this.loaded = sum;
+    for (let i = 0; i < count; i++) this.#index.expect(this.#slots[i]!, this.#hashes[i]!);
+    this.#index.load();
   }
 }

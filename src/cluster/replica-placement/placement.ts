@@ -238,7 +238,7 @@ export class Placement {
    * - Later epoch: if this node is a writer as far as it knows. That it holds the record is true at any epoch.
    */
   acceptsWrites(slot: number, epoch: number): boolean {
-    return this.isWrittenHere(slot) && epoch >= this.#epochs.writes[slot]!;
+    return this.isWrittenHere(slot) && (epoch >= this.#epoch || epoch >= this.#epochs.writes[slot]!);
   }
 
   /**

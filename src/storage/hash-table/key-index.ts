@@ -98,6 +98,11 @@ export class KeyIndex {
     return this.#tables.get(2 * slot) === 0 ? NO_CELL : this.#show(slot, this.#table).find(hash);
   }
 
+  /** Loads the slot's entry into the CPU cache. @returns a meaningless number. */
+  touch(slot: number): number {
+    return this.#tables.get(2 * slot);
+  }
+
   /** Queues a key for prefetching. `load` must follow before the index changes. */
   expect(slot: number, hash: number): void {
     const ref = this.#tables.get(2 * slot);

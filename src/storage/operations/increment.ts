@@ -2,7 +2,6 @@ import { assert } from '../../lib/assert.ts';
 import { isInfinite, parseUnits, textOfUnits } from '../../protocol/redis/decimals.ts';
 import { MAX_INT64, MIN_INT64, parseExactInt64 } from '../../protocol/resp/int64.ts';
 import { latin1Of, MAX_NUMBER_BYTES, MAX_TOTALS } from '../records/counter-crdt.ts';
-import { bytesOf } from './detached-value.ts';
 import type { LiveValue, Outcome } from './outcome.ts';
 
 /** Increments a key's number. A missing key counts as 0. The key keeps its TTL. */
@@ -38,7 +37,7 @@ type Sum = { readonly sum: string } | { readonly error: string };
 
 /** The sum as text, or the error for the client. @param before the key's live value. */
 export function sumOf(before: LiveValue | undefined, increment: Increment): Sum {
-  return sumWith(before && (before.length > MAX_NUMBER_BYTES ? NO_NUMBER : bytesOf(before)), increment);
+  return sumWith(before && (before.length > MAX_NUMBER_BYTES ? NO_NUMBER : before.valueInPlace()), increment);
 }
 
 /** Like `sumOf`, for a raw value. */

@@ -12,8 +12,6 @@ const BASE_VALUE = 4;
 const EXPIRED = 8;
 const SKETCHES = 16;
 
-const [ZERO, NINE, LOWER_A] = [0x30, 0x39, 0x61];
-
 /** A total has at least an actor of one byte, three timestamps, and two integers. */
 const LEAST_TOTAL_BYTES = 28;
 
@@ -130,15 +128,14 @@ function lengthOf(input: ByteReader): number {
 }
 
 function writeSum(out: ByteWriter, sum: bigint): void {
-  const hex = (sum < 0n ? -2n * sum + 1n : 2n * sum).toString(16);
-  out.u8((hex.length + 1) >> 1);
-  for (let at = -(hex.length % 2); at < hex.length; at += 2)
-    out.u8((at < 0 ? 0 : hexDigitAt(hex, at) << 4) | hexDigitAt(hex, at + 1));
-}
-
-function hexDigitAt(hex: string, at: number): number {
-  const code = hex.charCodeAt(at);
-  return code <= NINE ? code - ZERO : code - LOWER_A + 10;
+  let code = sum < 0n ? -2n * sum + 1n : 2n * sum;
+  const words: number[] = [];
+  for (; code > 0xffff_ffffn; code >>= 32n) words.push(Number(code & 0xffff_ffffn));
+  const head = Number(code);
+  const headBytes = 4 - (Math.clz32(head | 1) >> 3);
+  out.u8(headBytes + 4 * words.length);
+  for (let byte = headBytes - 1; byte >= 0; byte--) out.u8((head >>> (8 * byte)) & 0xff);
+  while (words.length > 0) out.u32(words.pop()!);
 }
 
 function readSum(input: ByteReader): bigint {

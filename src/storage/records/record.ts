@@ -149,7 +149,7 @@ function besideCounter(expiry: Expiry | undefined): Expiry | undefined {
 /** Computes the value and counter of a record with this base. A dropped value stays dropped. */
 function counted(
   actors: Actors,
-  { value, ...base }: Base,
+  base: Base,
   totals: readonly ActorTotal[],
   all?: Sketches,
   isDropped = false,
@@ -158,9 +158,19 @@ function counted(
   const sum =
     isDropped || union?.value !== undefined
       ? { value: union?.value, baseValue: undefined }
-      : valueOnBase(value, totals);
-  const counter = { ...base, baseValue: sum.baseValue, totals, sketches: union?.sketches };
-  return { value: sum.value, counter: { ...counter, mark: markOf(actors, counter) } };
+      : valueOnBase(base.value, totals);
+  const { expired, isOnValue } = base;
+  const counter = {
+    base: base.base,
+    expired,
+    isOnValue,
+    baseValue: sum.baseValue,
+    totals,
+    sketches: union?.sketches,
+    mark: 0,
+  };
+  counter.mark = markOf(actors, counter);
+  return { value: sum.value, counter };
 }
 
 function sketchesOf(record: StoredRecord | undefined): Sketches | undefined {
@@ -221,8 +231,8 @@ export function withIncrement(
   const before = asFound(actors, held, increment.hasExpired);
   const base = before === undefined ? NO_BASE : baseOf(before);
   const totals = addUnits(actors, before?.counter?.totals ?? [], dot, units);
-  const after = counted(actors, base, totals, sketchesOf(before));
-  return { dot, vector: EMPTY_VECTOR, expiry: besideCounter(before?.expiry), ...after };
+  const { value, counter } = counted(actors, base, totals, sketchesOf(before));
+  return { dot, value, vector: EMPTY_VECTOR, expiry: besideCounter(before?.expiry), counter };
 }
 
 /** Like `withIncrement`, for a write that raises the key's registers to those of the HyperLogLog `value`. */

@@ -137,7 +137,7 @@ export class FirstOwners {
 
   /** Whether the peer may still be coordinating in this node's place, and is expected to confirm that it has stopped. */
   readonly awaits = (peer: Peer): boolean => {
-    const handover = this.#handovers.get(peer);
+    const handover = peer.isSelf ? undefined : this.#handovers.get(peer);
     if (handover?.isConfirmed !== false) return false;
     return handover.unconfirmedMs < this.#timeoutMs + handover.peerPauseMs && (peer.linked || peer.alive);
   };

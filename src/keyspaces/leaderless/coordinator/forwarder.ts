@@ -340,12 +340,13 @@ export class Forwarder {
     const replicas = coordinatingReplicasOf(keyspace, operation);
     const nowMs = this.#context.clock.monotonicMs();
     pending.lastSentMs = nowMs;
-    const candidates = candidatesFor(keyspace, operation);
     const route = this.#firstOwners.routeOf(keyspace, operation);
     pending.isRouted = route !== undefined;
+    const candidates = pending.isRouted ? replicas : candidatesFor(keyspace, operation);
     const next = (): number => {
       if (route === undefined) return bestOf(candidates, replicas.length, isWrite(operation), pending.tried, nowMs);
-      return candidates.findIndex((peer, i) => peer === route && (pending.tried & (1 << i)) === 0);
+      const index = route === 'wait' ? -1 : candidates.indexOf(route);
+      return index >= 0 && (pending.tried & (1 << index)) === 0 ? index : -1;
     };
     for (let index = next(); index >= 0; index = next()) {
       pending.tried |= 1 << index;

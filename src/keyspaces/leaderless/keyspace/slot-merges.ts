@@ -46,7 +46,8 @@ export class SlotMerges {
   }
 
   isPending(slot: number): boolean {
-    return this.#pending[slot] === 1;
+    // Usually none is, and the array is not in the CPU cache.
+    return this.#slotsLeft > 0 && this.#pending[slot] === 1;
   }
 
   /** Makes the slot pending, or done at once if there is no peer to merge it from. */
