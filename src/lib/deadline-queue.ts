@@ -3,6 +3,7 @@ interface Waiting {
   readonly startedMs: number;
 }
 
+/** A power of two. An id is too large to be a small integer in V8, so `%` would be a slow floating-point operation. */
 const FIRST_CAPACITY = 64;
 
 /**
@@ -38,7 +39,7 @@ export class DeadlineQueue<T extends Waiting> {
   add(operation: T): number {
     if (this.#next - this.#oldest === this.#ring.length) this.#grow();
     const offset = this.#next++;
-    this.#ring[offset % this.#ring.length] = operation;
+    this.#ring[offset & (this.#ring.length - 1)] = operation;
     this.#inRing++;
     return offset + this.#firstId;
   }
@@ -58,7 +59,7 @@ export class DeadlineQueue<T extends Waiting> {
     const offset = id - this.#firstId;
     if (offset < this.#oldest) return void this.#stragglers.delete(offset);
     if (this.#at(offset) === undefined) return;
-    this.#ring[offset % this.#ring.length] = undefined;
+    this.#ring[offset & (this.#ring.length - 1)] = undefined;
     this.#inRing--;
     while (this.#oldest < this.#next && this.#at(this.#oldest) === undefined) this.#oldest++;
   }
@@ -94,7 +95,7 @@ export class DeadlineQueue<T extends Waiting> {
 
   #at(offset: number): T | undefined {
     if (offset < this.#oldest) return this.#stragglers.get(offset);
-    return offset < this.#next ? this.#ring[offset % this.#ring.length] : undefined;
+    return offset < this.#next ? this.#ring[offset & (this.#ring.length - 1)] : undefined;
   }
 
   /**
@@ -105,15 +106,15 @@ export class DeadlineQueue<T extends Waiting> {
     const { length } = this.#ring;
     if (this.#inRing > length / 4) {
       const ring: (T | undefined)[] = emptyRing(2 * length);
-      for (let offset = this.#oldest; offset < this.#next; offset++) ring[offset % ring.length] = this.#at(offset);
+      for (let at = this.#oldest; at < this.#next; at++) ring[at & (ring.length - 1)] = this.#at(at);
       this.#ring = ring;
       return;
     }
     for (const end = this.#oldest + length / 2; this.#oldest < end; this.#oldest++) {
-      const operation = this.#ring[this.#oldest % length];
+      const operation = this.#ring[this.#oldest & (length - 1)];
       if (operation === undefined) continue;
       this.#stragglers.set(this.#oldest, operation);
-      this.#ring[this.#oldest % length] = undefined;
+      this.#ring[this.#oldest & (length - 1)] = undefined;
       this.#inRing--;
     }
   }
