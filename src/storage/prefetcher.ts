@@ -40,17 +40,13 @@ export class Prefetcher {
     return this.#hasher.slotOf(key);
   }
 
-  /** Prefetches up to `MAX_EXPECTED` keys, whose bytes must not change afterwards. */
-  lookAhead(keys: readonly (Uint8Array | undefined)[]): void {
-    this.#lookAhead(keys, false);
-  }
-
-  /** Also prefetches the accounts and digests of the keys' slots. */
+  /** Like `lookAhead`, with the accounts and digests of the keys' slots. */
   lookAheadOfWrites(keys: readonly Uint8Array[]): void {
-    this.#lookAhead(keys, true);
+    this.lookAhead(keys, true);
   }
 
-  #lookAhead(keys: readonly (Uint8Array | undefined)[], areWritten: boolean): void {
+  /** Prefetches up to `MAX_EXPECTED` keys, whose bytes must not change afterwards. */
+  lookAhead(keys: readonly (Uint8Array | undefined)[], areWritten = false): void {
     this.#hasher.clear();
     let count = 0;
     for (const key of keys) {

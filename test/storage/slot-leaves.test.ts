@@ -3,10 +3,10 @@ import { Actors } from '../../src/cluster/clocks/actors.ts';
 import { randomBelow } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
-import { contribution } from '../../src/storage/merkle/contribution.ts';
 import { RecordStore } from '../../src/storage/record-store.ts';
 import { NEVER } from '../../src/storage/records/record.ts';
 import { SLOW } from '../support/long.ts';
+import { contribution } from './merkle/contribution.ts';
 
 const SLOT = slotOf(Buffer.from('{one}'));
 

@@ -7,9 +7,6 @@ import type { ProcessFacts } from '../../node/node-options.ts';
 import { usableMemoryBytes } from './memory-limit.ts';
 import { residentBytes } from './resident-memory.ts';
 
-/** The global is a getter, which V8 calls at every use. */
-const { performance } = globalThis;
-
 /** The machine's clocks. */
 export const SYSTEM_CLOCK: Clock = {
   wallMs: () => Date.now(),

@@ -92,7 +92,7 @@ export class MessageRouter {
    */
   receive(from: Peer, message: Buffer): void {
     const to = this.#receivers;
-    const { messages, batchMessages, forwardMessages, codec } = to.context;
+    const { messages, batchMessages, codec } = to.context;
     const type = message[0];
     const input = readerOf(message, 1);
     switch (type) {
@@ -122,8 +122,7 @@ export class MessageRouter {
         return to.coordinator.writes.onReplicated(from, messages.decodeReplicated(input));
       case MessageType.read: {
         const read = messages.decodeRead(input);
-        const isTaken = to.replica.onRead(from, read, slotOf(read.key));
-        if (!isTaken) this.#futureEpoch.keep(from, message);
+        if (!to.replica.onRead(from, read, slotOf(read.key))) this.#futureEpoch.keep(from, message);
         return;
       }
       case MessageType.readReply:
@@ -137,13 +136,10 @@ export class MessageRouter {
       case MessageType.differingFields:
         return to.coordinator.reads.comparisons.onDiffering(from, codec.decode(DifferingFields, input));
       case MessageType.forward:
-        return this.#receiveGroup(from, [forwardMessages.decodeForward(input)]);
       case MessageType.forwardReply:
-        return to.forwarder.onForwardReply(from, forwardMessages.decodeReply(input));
       case MessageType.sessionForward:
-        return this.#receiveGroup(from, [forwardMessages.decodeSessionForward(input)]);
       case MessageType.sessionForwardReply:
-        return to.forwarder.onForwardReply(from, forwardMessages.decodeSessionReply(input));
+        return this.#receiveGroup(from, [this.#decodeGrouped(type, input)!]);
       case MessageType.claim:
         return to.firstOwners.onClaim(from, codec.decode(Claim, input));
       case MessageType.heartbeat:
@@ -227,16 +223,15 @@ export class MessageRouter {
       else if (type === MessageType.relay) relayed.push(batch.subarray(start, end));
       else {
         const message = this.#decodeGrouped(type, input);
-        if (message === undefined || keyCount + keyCountOf(message) > MAX_EXPECTED) {
+        const keys = message === undefined ? 0 : keyCountOf(message);
+        if (message === undefined || keyCount + keys > MAX_EXPECTED) {
           this.#receiveGroup(from, group);
           group = [];
           keyCount = 0;
         }
         if (message === undefined) this.receive(from, batch.subarray(start, end));
-        else {
-          group.push(message);
-          keyCount += keyCountOf(message);
-        }
+        else group.push(message);
+        keyCount += keys;
       }
     }
     this.#receiveGroup(from, group);

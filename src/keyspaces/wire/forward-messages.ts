@@ -381,7 +381,7 @@ export class ForwardMessages {
         (census ? HAS_CENSUS : 0),
     );
     out.u8(protocol);
-    writeArguments(out, keys);
+    out.list(keys);
     for (const minimum of minimums ?? []) this.#seen.writeOptional(out, minimum);
     if (caller !== undefined) {
       out.natural(caller.clientId);
@@ -389,7 +389,7 @@ export class ForwardMessages {
         out.bytes(Buffer.from(text, 'latin1'));
     }
     out.u32(commands.length);
-    for (const args of commands) writeArguments(out, args);
+    for (const args of commands) out.list(args);
     if (copies !== undefined) out.u32(copies.length);
     for (const { key, payload, expiryAtMs } of copies ?? []) {
       out.bytes(key);
@@ -434,7 +434,8 @@ export class ForwardMessages {
 /** @returns the value that must follow, if it has one. */
 function writeMutation(out: ByteWriter, mutation: Mutation, isInRun: boolean): Uint8Array | undefined {
   assert(mutation.kind !== 'raise', 'Cannot forward a raise: only a coordinator makes one');
-  const option = mutation.returnBefore === true ? RETURN_BEFORE : isAdmitted(mutation) ? ADMITTED : 0;
+  const isAdmitted = mutation.kind === 'set' && mutation.isAdmitted === true;
+  const option = mutation.returnBefore === true ? RETURN_BEFORE : isAdmitted ? ADMITTED : 0;
   out.u8(option | (isInRun && mutation.isAbsolute === true ? ABSOLUTE : 0));
   switch (mutation.kind) {
     case 'set':
@@ -467,10 +468,6 @@ function writeLiveValue(out: ByteWriter, found: LiveValue | undefined, maxValueB
 
 function readValue(input: ByteReader, isLast: boolean): Buffer {
   return isLast ? input.rest() : input.bytes();
-}
-
-function isAdmitted(mutation: Mutation): boolean {
-  return mutation.kind === 'set' && mutation.isAdmitted === true;
 }
 
 function mutationCode(mutation: Mutation): number {
@@ -521,7 +518,7 @@ function readNumber(input: ByteReader): string {
 function writeCall(out: ByteWriter, { isWrite, protocol }: SlotTransaction, { args }: Call): void {
   out.u8(isWrite ? 1 : 0);
   out.u8(protocol);
-  writeArguments(out, args);
+  out.list(args);
 }
 
 function readCall(input: ByteReader): [Call, protocol: 2 | 3] {
@@ -530,11 +527,6 @@ function readCall(input: ByteReader): [Call, protocol: 2 | 3] {
   const protocol = input.u8() === 3 ? 3 : 2;
   const args = readArguments(input);
   return [{ command: knownCommand(args), args }, protocol];
-}
-
-function writeArguments(out: ByteWriter, args: readonly Buffer[]): void {
-  out.u32(args.length);
-  for (const argument of args) out.bytes(argument);
 }
 
 function readArguments(input: ByteReader): readonly Buffer[] {

@@ -112,12 +112,7 @@ export class OperationWindow {
     this.#expectedReplyBytes = Math.floor(
       Math.max(OPERATION_COST, 1.25 * bytes, REPLY_DECAY * this.#expectedReplyBytes),
     );
-    if (
-      limitBytes !== undefined &&
-      bytes > limitBytes &&
-      operation.kind === 'read' &&
-      bytes <= operation.maxValueBytes
-    ) {
+    if (operation.kind === 'read' && bytes > (limitBytes ?? bytes) && bytes <= operation.maxValueBytes) {
       windowed.knownBytes = bytes;
       windowed.limitBytes = undefined;
       this.#queued.put(windowed);

@@ -12,14 +12,7 @@ import { writeReply } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { bytesOf } from '../../storage/operations/detached-value.ts';
 import type { Mutation } from '../../storage/operations/mutation.ts';
-import {
-  errorOf,
-  errorOfAll,
-  isCollection,
-  type Outcome,
-  type OutcomeSink,
-  WRITTEN,
-} from '../../storage/operations/outcome.ts';
+import { errorOf, errorOfAll, isCollection, type Outcome, WRITTEN } from '../../storage/operations/outcome.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { WRONG_TYPE } from '../../storage/records/value-type.ts';
 import type {
@@ -248,22 +241,19 @@ export class SessionKeys implements CrdtKeys {
       if (isAcknowledged) return this.#replies.current.ok();
       this.#setRun = new SetRun(this.#replies);
     }
-    if (isAcknowledged) this.#setRun.complete(this.#setRun.lastIndex, WRITTEN);
-    else if (isStored) this.#replyWhenDurable(this.#setRun, database);
-    else this.#setOnPeers(this.#setRun, slot, key, value);
-  }
-
-  #setOnPeers(run: SetRun, slot: number, key: Buffer, value: Buffer): void {
-    const mutation = { kind: 'set', value, expiry: NEVER, condition: 'always', returnBefore: false } as const;
-    const index = run.lastIndex;
-    this.run(writeOf(this.#selected, key, mutation, slot), outcome => run.complete(index, outcome));
+    const complete = this.#setRun.add();
+    if (isAcknowledged) complete(WRITTEN);
+    else if (isStored) this.#replyWhenDurable(database, complete);
+    else {
+      const mutation = { kind: 'set', value, expiry: NEVER, condition: 'always', returnBefore: false } as const;
+      this.run(writeOf(this.#selected, key, mutation, slot), complete);
+    }
   }
 
   /** Later commands of this connection already see the value, so they need not wait. */
-  #replyWhenDurable(run: SetRun, { durability }: KeyedDatabase): void {
-    const index = run.lastIndex;
+  #replyWhenDurable({ durability }: KeyedDatabase, reply: (outcome: Outcome) => void): void {
     const complete = (outcome: Outcome): void => {
-      run.complete(index, outcome);
+      reply(outcome);
       this.#onProgress();
     };
     durability.complete(WRITTEN, { complete });
@@ -340,9 +330,15 @@ export class SessionKeys implements CrdtKeys {
     operation: KeyOperation,
     done: (outcome: Outcome) => void,
   ): void {
-    const sink = new SlotInFlight(this.#inFlight, operation.slot, done);
-    this.#window.run(database, operation, sink, state);
-    sink.onProgress = this.#onProgress;
+    let reportsProgress = false;
+    const complete = (outcome: Outcome): void => {
+      this.#inFlight.remove(operation.slot);
+      done(outcome);
+      if (reportsProgress) this.#onProgress();
+    };
+    this.#inFlight.add(operation.slot);
+    this.#window.run(database, operation, { complete }, state);
+    reportsProgress = true;
   }
 
   #runForReply(operation: KeyOperation, write: (reply: ReplyWriter, outcome: Outcome) => void): void {
@@ -375,28 +371,6 @@ export class SessionKeys implements CrdtKeys {
     });
     this.#multiKey = command;
     command.resume();
-  }
-}
-
-/** Counts an operation as in flight on its slot until it completes. */
-class SlotInFlight implements OutcomeSink {
-  /** Undefined while the operation starts: the session continues anyway if it completes at once. */
-  onProgress: (() => void) | undefined;
-  readonly #counts: SlotCounts;
-  readonly #slot: number;
-  readonly #done: (outcome: Outcome) => void;
-
-  constructor(counts: SlotCounts, slot: number, done: (outcome: Outcome) => void) {
-    this.#counts = counts;
-    this.#slot = slot;
-    this.#done = done;
-    counts.add(slot);
-  }
-
-  complete(outcome: Outcome): void {
-    this.#counts.remove(this.#slot);
-    this.#done(outcome);
-    this.onProgress?.();
   }
 }
 

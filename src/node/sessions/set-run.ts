@@ -9,7 +9,7 @@ import type { PendingReply, ReplyQueue } from './reply-queue.ts';
 export class SetRun {
   readonly #replies: ReplyQueue;
   readonly #pending: PendingReply;
-  #incomplete = 1;
+  #incomplete = 0;
   /** By the index of the command. */
   #errors: Map<number, string> | undefined;
 
@@ -19,19 +19,19 @@ export class SetRun {
     this.#pending = replies.defer();
   }
 
-  /** The index of the command that has joined last. */
-  get lastIndex(): number {
-    return this.#pending.calls.length - 1;
-  }
-
-  /** Adds the current command. @returns false if the run has completed, or another reply lies between. */
+  /** Extends the reply to the current command. @returns false if it is complete, or another reply lies between. */
   tryJoin(): boolean {
-    if (this.#pending.isFilled || !this.#replies.deferWith(this.#pending)) return false;
-    this.#incomplete++;
-    return true;
+    return !this.#pending.isFilled && this.#replies.deferWith(this.#pending);
   }
 
-  complete(index: number, outcome: Outcome): void {
+  /** Call this once for each command, when it has joined. @returns the callback for its outcome. */
+  add(): (outcome: Outcome) => void {
+    const index = this.#pending.calls.length - 1;
+    this.#incomplete++;
+    return outcome => this.#complete(index, outcome);
+  }
+
+  #complete(index: number, outcome: Outcome): void {
     if (outcome.status !== 'written') this.#errors = (this.#errors ?? new Map()).set(index, errorOf(outcome));
     if (--this.#incomplete > 0) return;
     const errors = this.#errors;

@@ -93,20 +93,20 @@ export class PackedRecords {
   }
 
   /**
-   * Gives a record without an expiry or a counter a later value of the same actor, in place. Counts as a hit.
+   * Gives a record a later value of the same actor, in place, if neither has an expiry or a counter. Counts as a hit.
    *
-   * @returns the former timestamp; `NO_STAMP`, without a change, for any other record, or if the value needs another block.
+   * @returns the former timestamp; `NO_STAMP`, without a change, for any other write, or if it needs another block.
    */
-  replaceValue(ref: RecordRef, value: Uint8Array, stamp: Stamp, actor: ActorIndex): Stamp {
+  replaceValue(ref: RecordRef, { value, stamp, actor, expires, counter, vector }: RecordDraft): Stamp {
+    if (value === undefined || expires || counter !== undefined || vector.size > 0) return NO_STAMP;
     const page = this.#slab.pageOf(ref);
     const { words, doubles } = page;
     const at = page.wordOffset(ref);
-    const header = words[at + 1]!;
+    const shape = words[at + 1]! & SHAPE_MASK;
     const keyLength = words[at]! & LENGTH_MASK;
     const former = doubles[page.doubleOffset(ref) + 1]!;
-    const valueAt = prefixBytes(header & SHAPE_MASK) + keyLength;
-    if ((header & SHAPE_MASK & ~VECTOR_MASK) !== HAS_VALUE || actorIn(header) !== actor || former >= stamp)
-      return NO_STAMP;
+    const valueAt = prefixBytes(shape) + keyLength;
+    if ((shape & ~VECTOR_MASK) !== HAS_VALUE || this.actorOf(ref) !== actor || former >= stamp) return NO_STAMP;
     if (value.length > MAX_INLINE_VALUE || !this.#slab.fits(ref, valueAt + value.length)) return NO_STAMP;
     words[at] = (value.length << LENGTH_BITS) | keyLength;
     doubles[page.doubleOffset(ref) + 1] = stamp;
@@ -122,7 +122,7 @@ export class PackedRecords {
     const lengths = page.words[page.wordOffset(ref)]!;
     const header = page.words[page.wordOffset(ref) + 1]!;
     const large = header & LARGE ? this.#largeValue(ref) : undefined;
-    cursor.actor = actorIn(header);
+    cursor.actor = (header >>> ACTOR_SHIFT) & (MAX_ACTORS - 1);
     cursor.expiryAtMs = header & EXPIRES ? page.doubles[page.doubleOffset(ref) + 2]! : NEVER;
     cursor.bytes = large ?? page.bytes;
     cursor.start =
@@ -254,7 +254,7 @@ export class PackedRecords {
 
   actorOf(ref: RecordRef): ActorIndex {
     const page = this.#slab.pageOf(ref);
-    return actorIn(page.words[page.wordOffset(ref) + 1]!);
+    return (page.words[page.wordOffset(ref) + 1]! >>> ACTOR_SHIFT) & (MAX_ACTORS - 1);
   }
 
   /** The record's hit counter (`hit-counter.ts`). Reads and overwrites raise it, and eviction lowers it. */
@@ -535,10 +535,6 @@ export class PackedRecords {
     if (!hasKey) copyBytes(key, 0, bytes, start, keyLength);
     if (valueLength > 0) copyBytes(draft.value!, 0, bytes, start + keyLength, valueLength);
   }
-}
-
-function actorIn(header: number): ActorIndex {
-  return (header >>> ACTOR_SHIFT) & (MAX_ACTORS - 1);
 }
 
 function inlineKeyLength(key: Uint8Array): number {

@@ -3,17 +3,11 @@ export type Digest = readonly [low: number, high: number];
 
 export const EMPTY_DIGEST: Digest = [0, 0];
 
-/** The hash that one key's dot contributes to every digest that covers the key. */
-export function contribution(keyHash: number, stamp: number, actorWord: number): Digest {
-  const words = new Uint32Array(2);
-  toggleInto(words, 0, keyHash, stamp, actorWord);
-  return [words[0]!, words[1]!];
-}
-
 const TWO_TO_32 = 0x1_0000_0000;
 
 /**
- * XORs a contribution into a digest. The hash is a Feistel network over two words (M. Luby and C. Rackoff, 1988), a
+ * XORs into a digest the *contribution* of one key's dot, which every digest that covers the key has.
+ * The hash is a Feistel network over two words (M. Luby and C. Rackoff, 1988), a
  * bijection for any round function: key hash and actor, two rounds, the timestamp, three rounds. So two keys never
  * collide at one timestamp, nor two timestamps of one key; other collisions are as rare as 64 bits allow. It updates
  * the digest in place, because every write calls it twice.

@@ -1,7 +1,6 @@
+import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { ValueSink, ValueType } from '../records/value-type.ts';
 import { isCollection, type LiveValue } from './outcome.ts';
-
-const NO_VALUE = new Uint8Array(0);
 
 /** A live value outside any store: another node's reply, or the value that a write replaced. */
 export class DetachedValue implements LiveValue {
@@ -16,7 +15,7 @@ export class DetachedValue implements LiveValue {
   constructor(
     length: number,
     expiryAtMs: number,
-    value: Uint8Array = NO_VALUE,
+    value: Uint8Array = NO_BYTES,
     collection?: Pick<LiveValue, 'type' | 'encoding' | 'hits'>,
   ) {
     this.type = collection?.type;
@@ -29,8 +28,8 @@ export class DetachedValue implements LiveValue {
 
   /** Returns a copy that outlives the store's next change; `withValue` false copies only length and expiry. */
   static copyOf(found: LiveValue, withValue: boolean): DetachedValue {
-    if (isCollection(found)) return new DetachedValue(found.length, found.expiryAtMs, NO_VALUE, found);
-    return new DetachedValue(found.length, found.expiryAtMs, withValue ? bytesOf(found) : NO_VALUE);
+    if (isCollection(found)) return new DetachedValue(found.length, found.expiryAtMs, NO_BYTES, found);
+    return new DetachedValue(found.length, found.expiryAtMs, withValue ? bytesOf(found) : NO_BYTES);
   }
 
   /** False for a string of which only length and expiry are known. */
@@ -49,7 +48,7 @@ export class DetachedValue implements LiveValue {
 
 /** Returns the value's bytes, copied unless they are immutable. */
 export function bytesOf(found: LiveValue): Uint8Array {
-  let value: Uint8Array = NO_VALUE;
+  let value: Uint8Array = NO_BYTES;
   found.writeValue({
     bulk: bytes => {
       value = bytes;

@@ -1,6 +1,6 @@
 import { assert } from '../../lib/assert.ts';
 import { isInfinite, parseUnits, textOfUnits } from '../../protocol/redis/decimals.ts';
-import { MAX_INT64, MIN_INT64, parseExactInt64 } from '../../protocol/resp/int64.ts';
+import { MAX_INT64, MAX_INTEGER_BYTES, MIN_INT64, parseExactInt64 } from '../../protocol/resp/int64.ts';
 import { latin1Of, MAX_NUMBER_BYTES, MAX_TOTALS } from '../records/counter-crdt.ts';
 import type { LiveValue, Outcome } from './outcome.ts';
 
@@ -15,8 +15,6 @@ export interface Increment {
   readonly readAtMs?: number;
 }
 
-/** Longer than any 64-bit integer in decimal. */
-const MAX_INTEGER_BYTES = 20;
 const NO_NUMBER = new Uint8Array(0);
 /** The limit for a decimal sum: 10^308, in units of 10^−17. */
 export const MAX_UNITS = 10n ** 325n;

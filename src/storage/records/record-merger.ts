@@ -67,8 +67,8 @@ export class RecordMerger {
   }
 
   /**
-   * Merges an incoming record with the stored one, if any. If `changed` is then true, the store must write the draft.
-   * That can happen even with `behind`, if the vector has gained entries.
+   * Merges an incoming record, which the draft must hold, with the stored one, if any. If `changed` is then true, the
+   * store must write the draft. That can happen even with `behind`, if the vector has gained entries.
    */
   merge(ref: RecordRef, incoming: StoredRecord): MergeOutcome {
     if (ref !== 0 && (incoming.counter !== undefined || this.#records.counterOf(ref) !== undefined))
@@ -76,7 +76,6 @@ export class RecordMerger {
     const order = ref === 0 ? -1 : this.compareToDot(ref, incoming.dot.stamp, incoming.dot.actor);
     this.#isConflict = false;
     if (order < 0) {
-      this.draft.setVersion(incoming);
       if (ref !== 0)
         this.#isConflict = !this.#isSupersededByDraft(this.#records.actorOf(ref), this.#records.stampOf(ref));
       this.supersede(ref);
@@ -100,7 +99,6 @@ export class RecordMerger {
   #mergeCounter(ref: RecordRef, incoming: StoredRecord): MergeOutcome {
     const held = this.#records.read(ref);
     if (isIncrementOf(incoming, held)) {
-      this.draft.setVersion(incoming);
       this.draft.vector.addAll(held.vector);
       this.draft.vector.bound(this.#actors, incoming.dot.actor);
       return this.succeeded();

@@ -149,26 +149,17 @@ function besideCounter(expiry: Expiry | undefined): Expiry | undefined {
 /** Computes the value and counter of a record with this base. A dropped value stays dropped. */
 function counted(
   actors: Actors,
-  base: Base,
+  { value, base, expired, isOnValue }: Base,
   totals: readonly ActorTotal[],
   all?: Sketches,
   isDropped = false,
 ): Required<Pick<StoredRecord, 'value' | 'counter'>> {
-  const union = all && sketchesOnBase(actors, base, all);
+  const union = all && sketchesOnBase(actors, { base, isOnValue }, all);
   const sum =
     isDropped || union?.value !== undefined
       ? { value: union?.value, baseValue: undefined }
-      : valueOnBase(base.value, totals);
-  const { expired, isOnValue } = base;
-  const counter = {
-    base: base.base,
-    expired,
-    isOnValue,
-    baseValue: sum.baseValue,
-    totals,
-    sketches: union?.sketches,
-    mark: 0,
-  };
+      : valueOnBase(value, totals);
+  const counter = { base, expired, isOnValue, baseValue: sum.baseValue, totals, sketches: union?.sketches, mark: 0 };
   counter.mark = markOf(actors, counter);
   return { value: sum.value, counter };
 }

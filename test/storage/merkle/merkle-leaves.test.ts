@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { contribution } from '../../../src/storage/merkle/contribution.ts';
 import { LEAF_STEP, LeafDigests, leafBitsFor } from '../../../src/storage/merkle/merkle-leaves.ts';
 import { SlotDigests } from '../../../src/storage/merkle/slot-digests.ts';
+import { contribution } from './contribution.ts';
 
 interface Dot {
   readonly hash: number;

@@ -1,8 +1,9 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { contribution, EMPTY_DIGEST } from '../../../src/storage/merkle/contribution.ts';
+import { EMPTY_DIGEST } from '../../../src/storage/merkle/contribution.ts';
 import { SlotDigests } from '../../../src/storage/merkle/slot-digests.ts';
 import { SLOW } from '../../support/long.ts';
+import { contribution } from './contribution.ts';
 
 const aWord = fc.integer({ min: 0, max: 0xffffffff });
 const aStamp = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });

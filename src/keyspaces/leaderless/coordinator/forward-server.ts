@@ -3,13 +3,7 @@ import { type KeyOperation, needsNoReplica, onThisClock } from '../../../command
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { bytesTransferredIn } from '../../../lib/transfer-ms.ts';
 import { DetachedValue } from '../../../storage/operations/detached-value.ts';
-import {
-  type Failure,
-  isFailure,
-  type Outcome,
-  type OutcomeSink,
-  WRITTEN,
-} from '../../../storage/operations/outcome.ts';
+import { isFailure, type Outcome, type OutcomeSink, WRITTEN } from '../../../storage/operations/outcome.ts';
 import { MAX_EXPECTED, NO_RECORD } from '../../../storage/record-store.ts';
 import { type Declined, type Forward, maxReplyBytesOf } from '../../wire/forward-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -118,18 +112,14 @@ export class ForwardServer {
       if (hasWaited) timers.completed(startedMs);
       // The router has prefetched the first keys.
       else if (index > 0 && index % MAX_EXPECTED === 0)
-        keyspace.store.prefetcher.lookAheadOfWrites(
-          operations.slice(index, index + MAX_EXPECTED).map(({ key }) => key),
-        );
+        keyspace.store.prefetcher.lookAheadOfWrites(operations.slice(index).map(({ key }) => key));
       const operation = onThisClock(operations[index]!, aheadMs);
       if (this.#coordinator.trySetForPeer(keyspace, operation)) {
         collect(index, operation.session === undefined ? WRITTEN : this.#outcomeOfLastSet());
         return order.done(index);
       }
       const complete = (outcome: Outcome): void => {
-        if (operation.session === undefined || isFailure(outcome) || outcome.seen !== undefined)
-          collect(index, outcome);
-        else this.#addSeen(keyspace, operation, outcome, withSeen => collect(index, withSeen));
+        this.#addSeen(keyspace, operation, outcome, withSeen => collect(index, withSeen));
         order.done(index);
       };
       this.#run(keyspace, operation, index, { complete, extendDeadline });
@@ -158,12 +148,9 @@ export class ForwardServer {
    * Adds the version that the remote session has now seen: the local one, or a newer one. An outcome about fields waits
    * until a second owner has them, so that the session can continue if this node fails.
    */
-  #addSeen(
-    keyspace: Keyspace,
-    { slot, key }: KeyOperation,
-    outcome: Exclude<Outcome, Failure>,
-    done: (outcome: Outcome) => void,
-  ): void {
+  #addSeen(keyspace: Keyspace, operation: KeyOperation, outcome: Outcome, done: (outcome: Outcome) => void): void {
+    const { slot, key, session } = operation;
+    if (session === undefined || isFailure(outcome) || outcome.seen !== undefined) return done(outcome);
     const { fieldAcks } = this.#coordinator.writes;
     const others = outcome.status === 'replied' ? outcome.otherKeys : undefined;
     const versions = [{ key }, ...(others ?? [])].map(each => {

@@ -31,7 +31,7 @@ import { type Encoded, MessageType } from '../../wire/message-type.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/replication-context.ts';
 import type { Coordinator } from './coordinator.ts';
-import type { FirstOwners } from './first-owners.ts';
+import type { FirstOwners, Route } from './first-owners.ts';
 import { NO_DISK_SPACE } from './pending-read.ts';
 import { NO_LOCAL_REPLICAS } from './replica-selection.ts';
 import { SlotOrder } from './slot-order.ts';
@@ -101,18 +101,13 @@ export class Forwarder {
     return this.#pending.size;
   }
 
-  /** Coordinates the operation, or forwards it. */
-  run(
-    keyspace: Keyspace,
-    operation: KeyOperation,
-    sink: OutcomeSink,
-    isLocal = this.shouldCoordinate(keyspace, operation),
-  ): void {
+  /** Coordinates the operation, or forwards it. @param isLocal `shouldCoordinate`, if the caller has it. */
+  run(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink, isLocal?: boolean): void {
     // A node whose disk has failed rejects its clients' writes, even if another replica could take them: it needs an
     // operator.
     const { refusal } = keyspace.durability;
     if (isWrite(operation) && refusal !== undefined) sink.complete({ status: 'refused', error: refusal });
-    else if (!isLocal) this.forward(keyspace, operation, sink);
+    else if (!(isLocal ?? this.shouldCoordinate(keyspace, operation))) this.forward(keyspace, operation, sink);
     else this.#coordinator.run(keyspace, operation, this.#orElsewhere(keyspace, operation, sink));
   }
 
@@ -122,11 +117,8 @@ export class Forwarder {
    * acknowledged. While its clock is skewed, it issues no timestamps. While its disk is full, it misses records. In
    * these cases it coordinates only if no other replica is in a better state.
    */
-  shouldCoordinate(
-    keyspace: Keyspace,
-    operation: KeyOperation,
-    route = this.#firstOwners.routeOf(keyspace, operation),
-  ): boolean {
+  shouldCoordinate(keyspace: Keyspace, operation: KeyOperation, route?: Route): boolean {
+    route ??= this.#firstOwners.routeOf(keyspace, operation);
     if (route !== undefined) return route === this.#context.here;
     const { slot } = operation;
     const cannotTimestamp = isWrite(operation) && this.#context.clock.cannotTimestampReason !== undefined;

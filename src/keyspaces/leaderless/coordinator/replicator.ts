@@ -1,6 +1,7 @@
 import type { Dot } from '../../../cluster/clocks/vector-clock.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { clientKeyOf, isFieldKey } from '../../../lib/field-key.ts';
+import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { Merge, Mutation } from '../../../storage/operations/mutation.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../../storage/record-store.ts';
@@ -18,8 +19,6 @@ import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { Relay } from '../replica/relay.ts';
 import { writesOf } from './map-writes.ts';
 import { LARGE_BYTES, type SendWindow } from './send-window.ts';
-
-const NO_BYTES = new Uint8Array(0);
 
 /** A replica copies a value to apply a delta, which is about this many times as fast as receiving the value. */
 const COPY_SPEEDUP = 16;
