@@ -70,11 +70,12 @@ async function programFor(name: string, shell: Shell): Promise<Command> {
   return program;
 }
 
-/** Commander's message on one line, without its prefix, and without the text after a `=`, which may be a password. */
+/** Commander's message on one line, without its prefix. Excess arguments and the text after a `=` may be a password. */
 function toSingleLine(text: string): string {
   return text
     .trim()
     .replace(/^error: /, '')
     .replace(/('--[\w-]+)=[^']*'/, "$1'")
+    .replace(/(but got \d+): .*/s, '$1.')
     .replaceAll('\n', ' ');
 }

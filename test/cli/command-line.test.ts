@@ -23,7 +23,7 @@ describe('on a usage error, coterie prints one line and exits with 2', () => {
       '--password: any local user can read command-line flags; expected COTERIE_PASSWORD or a file',
     ],
     [['start', '--port'], "option '--port <port>' argument missing"],
-    [['start', 'extra'], "too many arguments for 'start'. Expected 0 arguments but got 1: extra."],
+    [['start', 'extra'], "too many arguments for 'start'. Expected 0 arguments but got 1."],
     [['start', '--config', file], `${file}:2: prot: no such setting; did you mean port?`],
     [['start', '--config', '/nowhere'], '--config: "/nowhere" cannot be read (ENOENT); expected a configuration file'],
     [['cluster', '--nodes', '0'], '--nodes: "0" is not allowed; expected a whole number from 1 to 100'],
