@@ -15,6 +15,8 @@ const MAX_COPIED_BYTES = 1_024;
 export interface Call {
   readonly args: readonly Buffer[];
   readonly latency: CommandLatency;
+  /** When it completed, if its reply then waited for the rest of its run. Monotonic. */
+  completedMs?: number;
 }
 
 /** Measures the latency of deferred replies. */
@@ -242,9 +244,10 @@ export class ReplyQueue {
     this.#addBytes(pending, -pending.inFlightBytes, -pending.argumentCount);
     this.#heldBytes += pending.body?.byteLength ?? 0;
     if (sinceMs !== undefined) {
-      const ms = timer.environment.clock.monotonicMs() - sinceMs;
+      const nowMs = timer.environment.clock.monotonicMs();
       const replyBytes = Math.floor(bytes / calls.length);
-      for (const { args, latency } of calls) timer.answered(args, latency, ms, replyBytes);
+      for (const { args, latency, completedMs = nowMs } of calls)
+        timer.answered(args, latency, completedMs - sinceMs, replyBytes);
     }
     this.#advance();
   }

@@ -239,7 +239,7 @@ export class SessionKeys implements CrdtKeys {
     const isAcknowledged = isStored && !database.durability.waitsForDisk;
     if (this.#setRun?.tryJoin() !== true) {
       if (isAcknowledged) return this.#replies.current.ok();
-      this.#setRun = new SetRun(this.#replies);
+      this.#setRun = new SetRun(this.#replies, this.#environment.clock);
     }
     const complete = this.#setRun.add();
     if (isAcknowledged) complete(WRITTEN);

@@ -1,3 +1,4 @@
+import type { Clock } from '../../lib/ports/clock.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { errorOf, type Outcome } from '../../storage/operations/outcome.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
@@ -8,13 +9,15 @@ import type { PendingReply, ReplyQueue } from './reply-queue.ts';
  */
 export class SetRun {
   readonly #replies: ReplyQueue;
+  readonly #clock: Clock;
   readonly #pending: PendingReply;
   #incomplete = 0;
   /** By the index of the command. */
   #errors: Map<number, string> | undefined;
 
   /** Begins with the current command. */
-  constructor(replies: ReplyQueue) {
+  constructor(replies: ReplyQueue, clock: Clock) {
+    this.#clock = clock;
     this.#replies = replies;
     this.#pending = replies.defer();
   }
@@ -33,6 +36,7 @@ export class SetRun {
 
   #complete(index: number, outcome: Outcome): void {
     if (outcome.status !== 'written') this.#errors = (this.#errors ?? new Map()).set(index, errorOf(outcome));
+    this.#pending.calls[index]!.completedMs = this.#clock.monotonicMs();
     if (--this.#incomplete > 0) return;
     const errors = this.#errors;
     if (errors === undefined) return this.#replies.fill(this.#pending, writeOks, this.#pending.calls.length);

@@ -30,6 +30,17 @@ describe('The plain SETs of one socket read', () => {
     expect(latencies.of(0, set).failedCalls).toBe(1);
   });
 
+  it('count as slow only if they were slow themselves', () => {
+    const client = new TestSession();
+    pipeline(client, 'SET slow 1', 'SET forwarded 2');
+    client.setsHere = true;
+    pipeline(client, 'SET local 3');
+    client.begun[1]!.complete(WRITTEN);
+    client.nowMs += 150;
+    client.begun[0]!.complete(WRITTEN);
+    expect(client.environment.slowLog.length).toBe(1);
+  });
+
   it('keep their order with the replies between them', () => {
     const client = new TestSession();
     pipeline(client, 'SET a 1', 'PING', 'SET b 2');
