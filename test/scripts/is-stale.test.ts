@@ -1,7 +1,8 @@
-import { globSync, mkdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { cpSync, globSync, mkdirSync, realpathSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { isStale } from '../../scripts/bundle/is-stale.ts';
+import { FINGERPRINT_FILE, fingerprint, isStale } from '../../scripts/bundle/is-stale.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 const INPUTS = [
@@ -25,7 +26,7 @@ describe('A bundle', () => {
     root = temporaryDirectory();
     for (const file of [...INPUTS, 'dist/bin/main.js']) write(file);
     for (const path of globSync(['**', ...INPUTS], { cwd: root })) utimesSync(join(root, path), 1, 1);
-    utimesSync(join(root, 'dist/bin/main.js'), 2, 2);
+    writeFileSync(join(root, 'dist/bin', FINGERPRINT_FILE), fingerprint(root));
     return () => rmSync(root, { recursive: true });
   });
 
@@ -39,8 +40,21 @@ describe('A bundle', () => {
     expect(isBundleStale()).toBe(true);
   });
 
-  it.for(['src/main.ts', 'src/a/b.json', 'dist/bin/main.js'])('is stale after %s is deleted', file => {
-    rmSync(join(root, file));
+  it('is stale after an input is replaced by an older file', () => {
+    utimesSync(join(root, 'src/main.ts'), 0, 0);
     expect(isBundleStale()).toBe(true);
   });
+
+  it.for(['src/main.ts', 'src/a/b.json', 'dist/bin'])('is stale after %s is deleted', file => {
+    rmSync(join(root, file), { recursive: true });
+    expect(isBundleStale()).toBe(true);
+  });
+});
+
+it('A checkout without the bundler runs its sources', () => {
+  const root = realpathSync(temporaryDirectory());
+  cpSync(new URL('../../scripts', import.meta.url), join(root, 'scripts'), { recursive: true });
+  writeFileSync(join(root, 'package.json'), '{ "type": "module" }');
+  const program = execFileSync(process.execPath, [join(root, 'scripts/current-program.ts')], { encoding: 'utf8' });
+  expect(program).toBe(join(root, 'src/main.ts'));
 });

@@ -24,7 +24,7 @@ const WARN_AFTER_MS = 15_000;
 const MIN_STARTING = 4;
 
 /** How the user runs this program: by a script of a checkout's `package.json`, or installed. */
-const SELF = process.env['npm_lifecycle_script']?.includes('update-bundle.ts') ? 'npm run -s coterie --' : 'coterie';
+const SELF = process.env['npm_lifecycle_script']?.includes('current-program.ts') ? 'npm run -s coterie --' : 'coterie';
 
 export interface NodeDescription {
   /** Undefined in a cluster with one region. */
