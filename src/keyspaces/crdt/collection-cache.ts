@@ -45,16 +45,8 @@ export interface CachedField {
   readonly expiry?: Pick<Expiry, 'atMs'> | undefined;
 }
 
-/** A collection that stays between commands. */
-interface Entry {
-  readonly name: string;
-  /** It has its fields of one type that were written at or after this time. */
-  readonly cutoffMs: number;
-  isUsed: boolean;
-}
-
 /**
- * A cache of CRDT collections, materialized as a Redis dataset, so that all keyspaces run the same command code.
+ * An LRU cache of CRDT collections, materialized as a Redis dataset, so that all keyspaces run the same command code.
  * The records are the source of truth: any key may be dropped here and reloaded from them.
  */
 export class CollectionCache {
@@ -64,11 +56,14 @@ export class CollectionCache {
   readonly edits = new EditRecorder();
   readonly #host: CacheHost;
   readonly #reservation: Reservation;
-  /** By `keyName`, in the order in which eviction visits them. */
-  readonly #entries = new Map<string, Entry>();
+  /**
+   * The collections that stay between commands, by `keyName` and the most recently used last. Each has its fields of one
+   * type that were written at or after this time.
+   */
+  readonly #entries = new Map<string, number>();
   #entryBytes = 0;
   /** The largest collection, with its size when it was loaded. */
-  #largest: { readonly entry: Entry; readonly bytes: number; idleTicks: number } | undefined;
+  #largest: { readonly name: string; readonly bytes: number; idleTicks: number } | undefined;
 
   /** @param store the keyspace's store. */
   constructor(store: RecordStore, host: CacheHost) {
@@ -90,17 +85,17 @@ export class CollectionCache {
 
   /** The expiry cutoff with which the key was loaded; undefined if it is not cached. */
   cutoffOf(key: Buffer): number | undefined {
-    return this.#entries.get(keyName(key))?.cutoffMs;
+    return this.#entries.get(keyName(key));
   }
 
   /** Whether the key is cached in this state, which counts as a use. @param name its `keyName`. */
   has({ key, visible }: KeyState, name = keyName(key)): boolean {
-    const entry = this.#entries.get(name);
-    const cached = entry?.cutoffMs === visible.cutoffMs ? this.dataset.sizeOf(key) : undefined;
+    const cached = this.#entries.get(name) === visible.cutoffMs ? this.dataset.sizeOf(key) : undefined;
     // The sizes differ once a cached field has reached its own expiry.
     if (cached === undefined || cached.type !== visible.type || cached.size !== visible.size) return false;
-    entry!.isUsed = true;
-    if (this.#largest?.entry === entry) this.#largest!.idleTicks = 0;
+    if (this.#largest?.name === name) this.#largest.idleTicks = 0;
+    // The order matters only when eviction is near.
+    if (this.#bytes > this.#cachedLimit / 2 && this.#entries.delete(name)) this.#entries.set(name, visible.cutoffMs);
     return true;
   }
 
@@ -111,29 +106,25 @@ export class CollectionCache {
 
   /** Records that the key has all its fields that are visible at this expiry cutoff, so that it may stay. */
   keep(key: Buffer, cutoffMs: number): void {
-    const entry = { name: keyName(key), cutoffMs, isUsed: false };
+    const name = keyName(key);
     const bytes = this.executor.keys.bytesOf(key);
-    if (bytes > (this.#largest?.bytes ?? 0)) this.#largest = { entry, bytes, idleTicks: 0 };
-    this.#entries.set(entry.name, entry);
+    if (bytes > (this.#largest?.bytes ?? 0)) this.#largest = { name, bytes, idleTicks: 0 };
+    this.#entries.set(name, cutoffMs);
     this.#entryBytes += ENTRY_BYTES + key.length;
   }
 
   #dropIfOversized(): void {
     const largest = this.#largest;
     if (largest === undefined || largest.bytes <= LARGEST_SHARE * this.#host.workingMemory.limits.totalBytes) return;
-    assert(this.#entries.has(largest.entry.name), 'Cannot drop a collection: it is not cached');
-    this.drop(Buffer.from(largest.entry.name, 'latin1'));
+    assert(this.#entries.has(largest.name), 'Cannot drop a collection: it is not cached');
+    this.drop(Buffer.from(largest.name, 'latin1'));
   }
 
-  /** Call this between commands. A collection that has been used since its last turn gets a second chance. */
+  /** Call this between commands. */
   evict(): void {
     if (this.#excessBytes <= 0) return;
-    for (const entry of this.#entries.values()) {
-      if (entry.isUsed) {
-        entry.isUsed = false;
-        this.#entries.delete(entry.name);
-        this.#entries.set(entry.name, entry);
-      } else this.drop(Buffer.from(entry.name, 'latin1'));
+    for (const name of this.#entries.keys()) {
+      this.drop(Buffer.from(name, 'latin1'));
       if (this.#excessBytes <= -EVICTION_BATCH_BYTES) return;
     }
   }
@@ -206,7 +197,7 @@ export class CollectionCache {
   drop(key: Buffer): void {
     const name = keyName(key);
     if (this.#entries.delete(name)) this.#entryBytes -= ENTRY_BYTES + key.length;
-    if (this.#largest?.entry.name === name) this.#largest = undefined;
+    if (this.#largest?.name === name) this.#largest = undefined;
     this.dataset.remove(key);
     // The next collection may be loaded before `compact` runs, and reuses these pages.
     this.dataset.collections.pages.freeReleased(Number.POSITIVE_INFINITY);

@@ -68,6 +68,8 @@ interface OpenRun extends Run {
   /** The cache's size and work at the start, without what the run has dropped from it. */
   startBytes: number;
   readonly startNs: number;
+  /** What the fields that it has loaded take in the cache. */
+  loadedBytes: number;
   /** The bytes that it has copied for its messages and for the calls of its scripts. */
   copiedBytes: number;
 }
@@ -159,6 +161,7 @@ export class TransactionRunner implements ChangeListener {
       census,
       startBytes: dataset.bytes,
       startNs: dataset.work.totalNs,
+      loadedBytes: 0,
       copiedBytes: 0,
     };
     this.#run = run;
@@ -350,8 +353,11 @@ export class TransactionRunner implements ChangeListener {
       const bytes = accessed.bytesToLoad(names);
       if (this.#exceedsLimits(bytes)) return;
       if (run.keys.size === 1) this.cache.makeRoom(bytes);
-      run.startBytes = Math.min(run.startBytes, this.cache.dataset.bytes);
-      this.cache.dataset.work.add(COST.record * accessed.loadFields(names));
+      const { dataset } = this.cache;
+      const before = dataset.bytes;
+      run.startBytes = Math.min(run.startBytes, before);
+      dataset.work.add(COST.record * accessed.loadFields(names));
+      run.loadedBytes += dataset.bytes - before;
     }
     const found = this.cache.find(accessed.state.key);
     if (isSizeQuery(call, found?.type)) this.#size = accessed.size;
@@ -366,8 +372,9 @@ export class TransactionRunner implements ChangeListener {
   /** The working memory that the run holds: what it has loaded, written and replied. */
   get #heldBytes(): number {
     const { dataset, reply } = this.cache;
-    const { startBytes, copiedBytes } = this.#run!;
-    return LOADED_COPIES * Math.max(0, dataset.bytes - startBytes) + REPLY_COPIES * reply.byteLength + copiedBytes;
+    const { startBytes, loadedBytes, copiedBytes } = this.#run!;
+    const writtenBytes = Math.max(0, dataset.bytes - startBytes - loadedBytes);
+    return loadedBytes + LOADED_COPIES * writtenBytes + REPLY_COPIES * reply.byteLength + copiedBytes;
   }
 
   /** Aborts the run if it has reached a limit. A script may catch the error, but then all its calls fail. */

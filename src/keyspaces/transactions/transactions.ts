@@ -122,9 +122,7 @@ export class Transactions {
     const wallMs = this.#host.clock.wallMs();
     const nowMs = collectionTime(wallMs, this.#host.stamps);
     const hasFields = collections.has(slot, key);
-    const { ref } = store.seek(key);
-    const isString = ref !== NO_RECORD && store.records.isLive(ref, wallMs);
-    const before = isString ? this.#string.at(store, ref) : hasFields ? collections.find(key, nowMs) : undefined;
+    const before = this.#findString(key, wallMs) ?? (hasFields ? collections.find(key, nowMs) : undefined);
     const outcome = checkMutation(store, slot, key, mutation, before, this.#self);
     const isDeletion = mutation.kind === 'delete';
     if (outcome.status === 'refused' || !(outcome.applied || (isDeletion && rules.deletesMissingKeys)))
@@ -143,17 +141,23 @@ export class Transactions {
 
   /** A key that is no longer a collection gets the reply of a plain `DUMP`. */
   #dumpInPages(transaction: SlotTransaction, { command, args }: Call, rules: Rules): Effect {
-    const { store, collections } = this.#replica;
+    const { collections } = this.#replica;
     const { clock, stamps, actor } = this.#host;
     const wallMs = clock.wallMs();
     const state = collections.stateOf(transaction.key, collectionTime(wallMs, stamps));
-    const { ref } = store.seek(state.key);
-    const isCollection = state.visible.type !== undefined && !(ref !== NO_RECORD && store.records.isLive(ref, wallMs));
+    const isCollection = state.visible.type !== undefined && this.#findString(state.key, wallMs) === undefined;
     const reply = collections.dumps.replyTo(args, isCollection ? state : undefined, actor);
     const expiryAtMs = isCollection ? pendingExpiryOf(state.stats!, state.nowMs) : NEVER;
     if (reply !== undefined) return new PlainEffect({ status: 'replied', reply, expiryAtMs });
     const plain = args.slice(0, 2);
     return this.run({ ...transaction, call: { command, args: plain }, commands: [plain] }, rules);
+  }
+
+  /** Valid until the next call. */
+  #findString(key: Uint8Array, wallMs: number): StoredValue | undefined {
+    const { store } = this.#replica;
+    const { ref } = store.seek(key);
+    return ref !== NO_RECORD && store.records.isLive(ref, wallMs) ? this.#string.at(store, ref) : undefined;
   }
 
   #runnerNow(): TransactionRunner {
@@ -167,9 +171,10 @@ export class Transactions {
     const { store, collections } = this.#replica;
     const load = (key: Buffer, name: string): AccessedKey =>
       new AccessedKey(store, collections, collections.stateOf(key, nowMs), name, wallMs);
-    // A command on a collection needs no pacing. The TTLs of its fields begin by the clock that ends them.
-    if (call !== undefined) return this.#runnerNow().run(transaction, nowMs, load);
-    return this.pacer.charging(() => this.#runnerNow().run(transaction, wallMs, load));
+    if (call === undefined) return this.pacer.charging(() => this.#runnerNow().run(transaction, wallMs, load));
+    // A single command runs by the clock that expires its key. That of collections may be ahead.
+    const isString = nowMs > wallMs && this.#findString(transaction.keys[0]!, wallMs) !== undefined;
+    return this.#runnerNow().run(transaction, isString ? wallMs : nowMs, load);
   }
 
   /** Releases the run's keys. If the changes exceed a limit, it sets the run's error and returns none. */
@@ -189,7 +194,8 @@ export class Transactions {
       if (changes.length > MAX_RECORDS_OF_TRANSACTION)
         run.error ??= call ? this.#replica.collections.refusalOfDeletions(changes.length) : TOO_MANY_RECORDS;
     }
-    if (rules.hasPeers && bytes > 0)
+    // The changes of a transaction travel as one message, and those of a single command one by one.
+    if (rules.hasPeers && call === undefined)
       run.error ??= memoryErrorOf(bytes, 0, this.#host.workingMemory.limits, LEADERLESS_BYTE_COPIES);
     this.#release(run, run.error === undefined);
     return run.error === undefined ? changes : [];

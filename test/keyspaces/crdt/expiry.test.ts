@@ -270,6 +270,18 @@ describe.each([0, 2])('the expiry of a collection in database %i', db => {
     }
     expect(sums).toContain(':1');
   });
+
+  it('does not apply to a string, which lives by the wall clock', () => {
+    const nodes = new CrdtNodes();
+    const client = nodes.at('n1', db);
+    const owner = db === 0 ? /name \$2 (n\d)/.exec(client.call('COTERIE RING k'))![1] : 'n1';
+    const ahead = owner === 'n2' ? 'n3' : 'n2';
+    nodes.wallOffsetsMs.set(ahead, 900);
+    nodes.at(ahead, 2).call('SET other v');
+    nodes.advance(400);
+    const replies = client.pipeline(['SET k text PX 200', 'HGET k f', 'SREM k f', 'GET k']);
+    expect(replies).toMatch(/^\+OK (-WRONGTYPE[^-]*){2}\$4 text$/);
+  });
 });
 
 it('expired fields do not pile up without bound in a key that is recreated while a member is down', SLOW, () => {

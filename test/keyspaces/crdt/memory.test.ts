@@ -9,11 +9,11 @@ import { CrdtNodes, pairs } from './crdt-nodes.ts';
 const MIB = 2 ** 20;
 const OOM = /^-OOM .* working memory/;
 
-function start(db: number) {
-  const nodes = new CrdtNodes(1);
+function start(db: number, count = 1) {
+  const nodes = new CrdtNodes(count);
   const memory = nodes.node('n1').workingMemory;
   const client = nodes.at('n1', db);
-  memory.limits = { totalBytes: 4 * MIB, heapBytes: 4 * MIB };
+  for (const node of nodes.nodes.values()) node.workingMemory.limits = { totalBytes: 4 * MIB, heapBytes: 4 * MIB };
   /** Adds members of 10 kB. */
   const fill = (key: string, count: number): void => {
     for (let i = 0; i < count; i++) client.call(`SADD ${key} ${String(i).padStart(10_000, 'x')}`);
@@ -51,6 +51,29 @@ describe.for([EVENTUAL, MIRROR])('With little working memory, the keyspace $name
       nodes.advance(200);
     }
     expect(load).toHaveBeenCalledOnce();
+  });
+
+  it('also while the cache is full of collections that are in use', () => {
+    const { nodes, client, fill } = start(db);
+    for (const [key, count] of Object.entries({ c: 39, a: 40, b: 20 })) fill(key, count);
+    nodes.advance(200);
+    for (const key of ['a', 'b']) client.call(`SRANDMEMBER ${key}`);
+    const load = vi.spyOn(CollectionCache.prototype, 'keep');
+    for (let i = 0; i < 10; i++) client.pipeline(['SISMEMBER a x', 'SISMEMBER b x', 'SSCAN c 0 COUNT 1']);
+    expect(load.mock.calls.length).toBeLessThanOrEqual(1);
+  });
+
+  it('removes more with a short command than a request could name', () => {
+    const { client, fill } = start(db, 3);
+    fill('s', 30);
+    expect(client.ask('SPOP s 29')).toHaveLength(29);
+  });
+
+  it('counts what a command has loaded once', () => {
+    const { client, fill } = start(db);
+    fill('s', 90);
+    client.session.connection.selected.keyed!.collections.uncache(Buffer.from('s'));
+    expect(client.ask('SMEMBERS s')).toHaveLength(90);
   });
 
   it('refuses large commands whole', SLOW, () => {

@@ -114,6 +114,18 @@ it('one event-loop iteration creates only some of many large collections whose r
   expect(clients.map(client => client.received())).toEqual(KEYS.map(() => `:${FIELDS}`));
 });
 
+it('small writes that queue behind a large one all run at the next tick', () => {
+  const nodes = new CrdtNodes(1);
+  const client = nodes.client('n1', `SADD s ${pairs(500)}`);
+  const others = Array.from({ length: 300 }, () => nodes.client('n1'));
+  nodes.advance(100);
+  client.send(`HSET h ${pairs(FIELDS)}`);
+  for (const other of others) other.send('SPOP s');
+  expect(nodes.fieldCounts(0, 's')).toEqual([1_000]);
+  nodes.advance(20);
+  expect(nodes.fieldCounts(0, 's')).toEqual([700]);
+});
+
 describe('the coordinator of a forwarded command', () => {
   it('starts one large deletion in each tick, however many arrive together', SLOW, () => {
     const nodes = new CrdtNodes(4);

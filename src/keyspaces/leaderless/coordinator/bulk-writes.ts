@@ -7,8 +7,6 @@ import type { WriteCoordinator } from './write-coordinator.ts';
 
 /** A write of at most this many records is never queued. */
 const SMALL_RECORDS = 10;
-/** The assumed size of a write whose size is not known yet. */
-export const UNKNOWN_RECORDS = SMALL_RECORDS + 1;
 /** The budget of records per tick. A write is never split, so the last one may exceed it. */
 const RECORDS_PER_TICK = 4 * PER_TASK.records;
 /** Backpressure: queued writes wait while this many records are unacknowledged. */
@@ -54,9 +52,13 @@ export class BulkWrites {
   /**
    * Calls `start` now or in a later tick, or fails the operation if the queue is full. A write that extends the
    * forwarder's timeout always waits for a tick, so that the notice is sent before the write blocks the event loop.
+   *
+   * @param size in records. An unknown one counts as a single record until it is charged. Most such writes are small, and
+   * must not keep the queue from draining.
    */
-  run(records: number, sink: OutcomeSink, start: () => void): void {
-    if (records <= SMALL_RECORDS) return start();
+  run(size: number | 'unknown', sink: OutcomeSink, start: () => void): void {
+    if (size !== 'unknown' && size <= SMALL_RECORDS) return start();
+    const records = size === 'unknown' ? 1 : size;
     const extendsDeadline = sink.extendDeadline !== undefined && records >= LARGE_WRITE_RECORDS;
     if (!extendsDeadline && !this.isBusy) {
       this.#recordsThisTick += records;

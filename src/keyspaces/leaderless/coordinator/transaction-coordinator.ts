@@ -17,6 +17,7 @@ import { NO_RECORD } from '../../../storage/record-store.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import { collectionTime } from '../../crdt/crdt-collections.ts';
 import { fieldsMs, forwardedFieldsMs, MAX_KEYS_OF_TRANSACTION } from '../../crdt/limits.ts';
+import { namesFields } from '../../crdt/named-fields.ts';
 import { bytesAddedBy, type RecordChange } from '../../crdt/record-changes.ts';
 import type { Effect, Rules } from '../../transactions/effect.ts';
 import { overwrittenKeysOf } from '../../transactions/overwritten-keys.ts';
@@ -24,7 +25,7 @@ import type { CatchUp } from '../anti-entropy/catch-up.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { STALL_MS } from '../keyspace/request-timers.ts';
-import { type BulkWrites, LARGE_WRITE_RECORDS, UNKNOWN_RECORDS } from './bulk-writes.ts';
+import { type BulkWrites, LARGE_WRITE_RECORDS } from './bulk-writes.ts';
 import { type FirstOwners, MAX_PAUSE_MS } from './first-owners.ts';
 import { heldTotals } from './overwrites.ts';
 import type { KeyRead, ReadContinuation, ReadResult } from './pending-read.ts';
@@ -204,12 +205,13 @@ export class TransactionCoordinator {
   }
 
   /** How many records it writes. Only running a command shows that, and the reads of a pipeline may complete at once. */
-  #recordsOf({ keyspace: { collections }, operation }: Pending): number {
+  #recordsOf({ keyspace: { collections }, operation }: Pending): number | 'unknown' {
     const { slot, key } = operation;
     if (operation.kind === 'write') return this.#keepsFields(operation) ? 0 : collections.fieldCount(slot, key);
     if (!operation.isWrite || !this.#parts.bulk.isBusy) return 0;
-    const fields = operation.keys.reduce((sum, each) => sum + collections.fieldCount(slot, each), 0);
-    return Math.max(argumentCountOf(operation), fields) >= LARGE_WRITE_RECORDS ? UNKNOWN_RECORDS : 0;
+    const keys = operation.call && namesFields(operation.call) ? [] : operation.keys;
+    const fields = keys.reduce((sum, each) => sum + collections.fieldCount(slot, each), 0);
+    return Math.max(argumentCountOf(operation), fields) >= LARGE_WRITE_RECORDS ? 'unknown' : 0;
   }
 
   #execute(pending: Pending): void {
