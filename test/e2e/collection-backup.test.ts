@@ -24,6 +24,11 @@ interface Type {
 
 const sorted = (elements: readonly Buffer[]): readonly Buffer[] => elements.toSorted(Buffer.compare);
 
+function pairsIn(reply: unknown): readonly Buffer[] {
+  const flat = reply as readonly Buffer[];
+  return flat.flatMap((first, i) => (i % 2 === 0 ? [Buffer.concat([first, flat[i + 1]!])] : []));
+}
+
 /** Binary, and every thousandth 100 KB long. */
 const bytesOf = (i: number) =>
   Buffer.concat([Buffer.of(0, 0xff, 13, 10), Buffer.from(String(i)), Buffer.alloc(i % 1_000 === 999 ? 100_000 : 0, i)]);
@@ -45,21 +50,13 @@ const TYPES: readonly Type[] = [
     name: 'hash',
     add: 'HSET',
     words: i => [bytesOf(i), bytesOf(MANY - i)],
-    read: async (client, key) => {
-      const flat = (await client.callBuffer('HGETALL', key)) as Buffer[];
-      const pairs = flat.flatMap((field, i) => (i % 2 === 0 ? [Buffer.concat([field, flat[i + 1]!])] : []));
-      return sorted(pairs);
-    },
+    read: async (client, key) => sorted(pairsIn(await client.callBuffer('HGETALL', key))),
   },
   {
     name: 'zset',
     add: 'ZADD',
     words: i => [Buffer.from(String((i % 7) / 3)), bytesOf(i)],
-    // ioredis makes a pair of each member and its score.
-    read: async (client, key) => {
-      const pairs = (await client.callBuffer('ZRANGE', key, 0, -1, 'WITHSCORES')) as unknown as Buffer[][];
-      return pairs.map(pair => Buffer.concat(pair));
-    },
+    read: async (client, key) => pairsIn(await client.callBuffer('ZRANGE', key, 0, -1, 'WITHSCORES')),
   },
 ];
 

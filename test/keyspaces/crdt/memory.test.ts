@@ -53,14 +53,15 @@ describe.for([EVENTUAL, MIRROR])('With little working memory, the keyspace $name
     expect(load).toHaveBeenCalledOnce();
   });
 
-  it('also while the cache is full of collections that are in use', () => {
+  it('keeps a scanned collection while the cache is full of others that are in use', () => {
     const { nodes, client, fill } = start(db);
     for (const [key, count] of Object.entries({ c: 39, a: 40, b: 20 })) fill(key, count);
     nodes.advance(200);
     for (const key of ['a', 'b']) client.call(`SRANDMEMBER ${key}`);
     const load = vi.spyOn(CollectionCache.prototype, 'keep');
     for (let i = 0; i < 10; i++) client.pipeline(['SISMEMBER a x', 'SISMEMBER b x', 'SSCAN c 0 COUNT 1']);
-    expect(load.mock.calls.length).toBeLessThanOrEqual(1);
+    // The first eviction takes the largest collection, and with it the room for one.
+    expect(load).toHaveBeenCalledTimes(2);
   });
 
   it('removes more with a short command than a request could name', () => {
