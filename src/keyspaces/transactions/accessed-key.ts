@@ -1,3 +1,4 @@
+import { assert } from '../../lib/assert.ts';
 import type { RecordStore } from '../../storage/record-store.ts';
 import { NO_RECORD } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
@@ -113,6 +114,7 @@ export class AccessedKey {
     for (const name of names ?? []) part.known.add(idOfName(name));
     const count = fields.length;
     part.unloaded -= count;
+    assert(names !== undefined || part.unloaded === 0, 'Cannot load a collection: its stats differ from its records');
     if (former !== undefined) fields.unshift({ name: placeholderName(visible.type!, former), value: undefined });
     if (part.unloaded > 0) {
       part.placeholder ??= 0;
