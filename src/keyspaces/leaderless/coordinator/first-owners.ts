@@ -96,7 +96,8 @@ export class FirstOwners {
         return this.#shutdown?.step === 'draining' || placement.writersOf(slot).some(this.awaits) ? 'wait' : owner;
       const handover = this.#handovers.get(owner);
       // A write that is sent to a peer that turns out to be frozen cannot be sent to another.
-      if (handover?.isHonoured) return handover.silentMs ? 'wait' : owner;
+      if (handover?.isHonoured)
+        return handover.silentMs || !(owner.isResponsive || handover.hasRefuted) ? 'wait' : owner;
     }
     return undefined;
   }
@@ -178,9 +179,10 @@ export class FirstOwners {
   responded(peer: Peer): void {
     const handover = this.#handovers.get(peer);
     if (handover?.silentMs === undefined) return;
-    const wasLate = handover.silentMs > 0;
+    const wasAwaited = handover.silentMs > 0 || !(peer.isResponsive || handover.hasRefuted);
     handover.silentMs = undefined;
-    if (wasLate) this.#routesChanged();
+    handover.hasRefuted = !peer.isResponsive;
+    if (wasAwaited) this.#routesChanged();
   }
 
   onHeartbeat(from: Peer, { isReply }: Heartbeat): void {
@@ -230,6 +232,7 @@ export class FirstOwners {
     if (this.#pauseMs > 0 && nowMs - this.#pauseNeededMs > MAX_PAUSE_MS) this.#announcePause(0);
     for (const [peer, handover] of this.#handovers) {
       if (!handover.isConfirmed) handover.unconfirmedMs += passedMs;
+      if (peer.isResponsive) handover.hasRefuted = false;
       if (handover.silentMs !== undefined) this.#checkSilence(peer, handover, passedMs);
       else if (!handover.isConfirmed || !peer.isResponsive || this.isResigning) this.expectResponse(peer);
       if (handover.isOpen && peer.linked && nowMs - handover.sentMs >= limits.resendAfterMs)

@@ -9,6 +9,8 @@ export class Handover {
   isBypassed = false;
   /** For how long the peer has owed a response; undefined if it owes none. */
   silentMs: number | undefined;
+  /** Whether it has responded since the failure detector began to doubt it. */
+  hasRefuted = false;
   /** When this node last sent its claim. Monotonic. */
   sentMs = Number.NEGATIVE_INFINITY;
   /** The pause that the peer's term has announced. */

@@ -72,6 +72,16 @@ describe.each([0, 1])('the first owner in database %i', db => {
     expect(found()).toEqual(upTo(11));
   });
 
+  it.for([true, false])('that is suspected gets a write only once it has responded; frozen: %s', isFrozen => {
+    const { network, first, other, all, increment, found } = cluster();
+    network.advance(100);
+    if (isFrozen) network.hold(involves(first));
+    for (const name of all) if (name !== first) network.node(name).cluster.peerOf(first)!.suspect = true;
+    increment(other);
+    network.advance(isFrozen ? 500 : 60);
+    expect(found()).toEqual([0]);
+  });
+
   function returnUnderWrites(): readonly (number | string)[] {
     const { network, first, second, increment, found } = cluster();
     network.node(first).isUp = false;
