@@ -1,6 +1,6 @@
 import type { Peer } from '../cluster/peers/peer.ts';
 import type { Unavailable } from '../commands/core/context.ts';
-import type { KeyOperation } from '../commands/core/key-operation.ts';
+import type { KeyOperation, SlotTransaction } from '../commands/core/key-operation.ts';
 import type { DatabaseSize, ServerKeyspace } from '../commands/server-interfaces/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../commands/server-interfaces/replication.ts';
 import { globalLevelOf, type ReplicaCount } from '../lib/replica-count.ts';
@@ -9,7 +9,7 @@ import type { SlotRange } from '../protocol/redis/slots.ts';
 import type { KeyWatcher } from '../storage/observers.ts';
 import type { KeyPage, ScanPosition } from '../storage/operations/key-page.ts';
 import type { Mutation } from '../storage/operations/mutation.ts';
-import type { LiveValue, OutcomeSink } from '../storage/operations/outcome.ts';
+import type { LiveValue, Outcome, OutcomeSink } from '../storage/operations/outcome.ts';
 import type { CrdtCollections } from './crdt/crdt-collections.ts';
 import type { Durability } from './durability.ts';
 import type { Eviction } from './eviction/eviction.ts';
@@ -65,6 +65,8 @@ export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
    * @returns the live string, or undefined for a missing key; valid until the caller returns.
    */
   findHere(slot: number, key: Buffer, need: number, session?: SessionState): LiveValue | undefined | typeof NEEDS_PEERS;
+  /** Like `findHere`, for a transaction that only reads one collection: it has nothing to wait for, and executes at once. */
+  executeHere?(transaction: SlotTransaction, need: number, session?: SessionState): Outcome | typeof NEEDS_PEERS;
   /**
    * The fast path of a read at R = 2 without a session. If this node holds a short, live string, it passes that to the
    * reader and returns true; otherwise it does nothing.

@@ -1,6 +1,6 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import type { Unavailable } from '../../commands/core/context.ts';
-import { isWrite, type KeyOperation } from '../../commands/core/key-operation.ts';
+import { isWrite, type KeyOperation, type SlotTransaction } from '../../commands/core/key-operation.ts';
 import type { ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-interfaces/replication.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
@@ -10,7 +10,13 @@ import { slotOf } from '../../protocol/redis/slots.ts';
 import type { KeyWatcher } from '../../storage/observers.ts';
 import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
 import type { Mutation } from '../../storage/operations/mutation.ts';
-import { type LiveValue, OUT_OF_MEMORY, type OutcomeSink, outOfMemoryOn } from '../../storage/operations/outcome.ts';
+import {
+  type LiveValue,
+  OUT_OF_MEMORY,
+  type Outcome,
+  type OutcomeSink,
+  outOfMemoryOn,
+} from '../../storage/operations/outcome.ts';
 import { StoredValue } from '../../storage/operations/stored-value.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { keysInSlot, sizesOf } from '../crdt/all-keys.ts';
@@ -27,6 +33,7 @@ import type { Eviction } from '../eviction/eviction.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import type { Run, RunForwarder, Runs } from '../runs.ts';
 import { describeVersion } from '../stored-version.ts';
+import { ONLY_READS } from '../transactions/effect.ts';
 import type { Transactions } from '../transactions/transactions.ts';
 import type { CatchUp } from './anti-entropy/catch-up.ts';
 import type { Route } from './coordinator/first-owners.ts';
@@ -126,6 +133,16 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
     // A miss must query the other replicas, unless there is a tombstone or no other replica.
     const isKnown = ref !== 0 && !store.records.isPrematurelyExpired(ref, wallMs);
     return isKnown || keyspace.isSoleReplica ? undefined : NEEDS_PEERS;
+  }
+
+  executeHere(transaction: SlotTransaction, need: number, state?: LeaderlessSession): Outcome | typeof NEEDS_PEERS {
+    const keyspace = this.#keyspace;
+    const { slot, key } = transaction;
+    if (need !== 1 || !keyspace.canReadLocally(slot) || keyspace.defersToPeers) return NEEDS_PEERS;
+    const { hash, ref } = keyspace.store.seek(key);
+    if (ref !== 0 || !keyspace.collections.has(slot, key)) return NEEDS_PEERS;
+    if (state !== undefined && !state.mayReadFields(keyspace.store, slot, hash, key)) return NEEDS_PEERS;
+    return this.transactions.run(transaction, ONLY_READS).outcome;
   }
 
   tryReadTentatively(slot: number, key: Buffer, need: ReplicaCount, reader: TentativeReader): boolean {

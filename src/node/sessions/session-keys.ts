@@ -1,5 +1,10 @@
 import type { CrdtKeys } from '../../commands/core/context.ts';
-import { ANY_LENGTH, type KeyOperation, transactionOf } from '../../commands/core/key-operation.ts';
+import {
+  ANY_LENGTH,
+  type KeyOperation,
+  type SlotTransaction,
+  transactionOf,
+} from '../../commands/core/key-operation.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { replyValue } from '../../commands/core/replies.ts';
 import { SLICE_SIZE } from '../../commands/core/time-slicing.ts';
@@ -28,7 +33,7 @@ import type { ClientAccount } from './client-account.ts';
 import { firstReadMaxBytes, MultiKeyCommand, type MultiKeyHost } from './multi-key-command.ts';
 import { OperationWindow } from './operation-window.ts';
 import { ReadRuns } from './read-runs.ts';
-import type { PendingReply, ReplyQueue } from './reply-queue.ts';
+import type { ReplyQueue } from './reply-queue.ts';
 import type { SelectedKeyspace } from './selected-keyspace.ts';
 import type { SessionEnvironment } from './session-environment.ts';
 import { SetRun } from './set-run.ts';
@@ -200,8 +205,9 @@ export class SessionKeys implements CrdtKeys {
     forCollection?: readonly Buffer[],
   ): void {
     const pending = this.#replies.defer();
+    const { keyed, sessionState } = this.#selected;
     const call =
-      forCollection && this.#callOf(this.#environment.table.lookupCall(forCollection)!, forCollection, pending);
+      forCollection && this.#transactionOf(this.#environment.table.lookupCall(forCollection)!, forCollection);
     const runFrom = (read: LongRead, from: number): void => {
       const to = Math.min(from + SLICE_SIZE, read.steps);
       if (read.run(from, to) || to === read.steps) pending.fill(reply => read.reply(reply));
@@ -213,7 +219,7 @@ export class SessionKeys implements CrdtKeys {
       this.#environment.counters.countRead(found);
       if (!isCollection(found)) runFrom(begin(found && bytesOf(found)), 0);
       else if (call === undefined) pending.fill(reply => reply.error(WRONG_TYPE));
-      else call();
+      else this.#runIn(keyed!, sessionState, call, result => this.#replies.fill(pending, replyOf, result));
     });
   }
 
@@ -280,16 +286,25 @@ export class SessionKeys implements CrdtKeys {
   }
 
   call(args: readonly Buffer[], command = this.#environment.table.lookupCall(args)!): void {
-    this.#callOf(command, args, this.#replies.defer())();
+    const { keyed, readNeed, sessionState } = this.#selected;
+    const { member, keyspaceEvents } = this.#environment;
+    const transaction = this.#transactionOf(command, args);
+    const mayBeLocal = !command.isWrite && member.unavailableReason === undefined && !keyspaceEvents.hasCommandEvents;
+    const outcome = mayBeLocal ? keyed!.executeHere?.(transaction, readNeed, sessionState) : undefined;
+    if (outcome === undefined || outcome === NEEDS_PEERS) this.#runForReply(transaction, replyOf);
+    else replyOf(this.#replies.current, outcome);
   }
 
-  /** Returns a function that runs the command with the connection's current settings, even if called later. */
-  #callOf(command: RegisteredCommand, args: readonly Buffer[], pending: PendingReply): () => void {
-    const { db, keyed, readLevel: readNeed, writeLevel: need, sessionState } = this.#selected;
+  #transactionOf(command: RegisteredCommand, args: readonly Buffer[]): SlotTransaction {
+    const { db, readLevel: readNeed, writeLevel: need } = this.#selected;
     const key = args[command.keyIndexes(args)[0]!]!;
-    const target = { db, slot: this.#slotOf(key), key, need, readNeed };
-    const operation = transactionOf({ command, args }, this.#replies.protocol, target);
-    return () => this.#runIn(keyed!, sessionState, operation, outcome => this.#replies.fill(pending, replyOf, outcome));
+    return transactionOf({ command, args }, this.#replies.protocol, {
+      db,
+      slot: this.#slotOf(key),
+      key,
+      need,
+      readNeed,
+    });
   }
 
   /**

@@ -157,9 +157,15 @@ export class LeaderlessSession implements SessionState {
 
   /** Checks and records a read of the local record. @returns false if the session may have seen a newer version. */
   mayRead(store: RecordStore, slot: number, hash: number, ref: RecordRef): boolean {
-    if ((this.#elsewhere !== undefined || this.#holders.length > 0) && !this.#isNewEnough(store, slot, hash, ref))
-      return false;
+    if (!this.#isNewEnough(store, slot, hash, ref)) return false;
     this.recordLocal(store, slot, hash, ref);
+    return true;
+  }
+
+  /** Like `mayRead`, for a key that has fields and no record of its own. */
+  mayReadFields(store: RecordStore, slot: number, hash: number, key: Uint8Array): boolean {
+    if (!this.#isNewEnough(store, slot, hash, 0)) return false;
+    this.recordLocalKey(slot, hash, key);
     return true;
   }
 
@@ -248,6 +254,7 @@ export class LeaderlessSession implements SessionState {
   }
 
   #isNewEnough(store: RecordStore, slot: number, hash: number, ref: RecordRef): boolean {
+    if (this.#elsewhere === undefined && this.#holders.length === 0) return true;
     const { clock, self } = this.#context;
     const seen = this.#elsewhere?.get(slot, hash);
     if (this.#holdersBeyond(seen).some(holder => holder !== self)) return false;
