@@ -8,6 +8,7 @@ import { Raft } from '../../src/raft/raft.ts';
 import { seedRange } from '../sim/seed-range.ts';
 import { expectSomeSeed } from '../support/catching.ts';
 import { plant } from '../support/plant.ts';
+import { Group } from './group.ts';
 import { PropertyViolated } from './properties.ts';
 import { RandomRun } from './random-run.ts';
 
@@ -97,9 +98,18 @@ describe('Random runs with leases catch within 50 seeds', () => {
 
   test('a restarted voter that has forgotten its promise', () => {
     const { promise } = Lease.prototype;
+    const { start } = Group.prototype;
+    let isStarting = false;
+    plant(Group.prototype, 'start', {
+      value(this: Group, ...args: Parameters<typeof start>): void {
+        isStarting = true;
+        start.apply(this, args);
+        isStarting = false;
+      },
+    });
     plant(Lease.prototype, 'promise', {
       value(this: Lease): void {
-        if (!new Error().stack!.includes('new Raft')) promise.call(this);
+        if (!isStarting) promise.call(this);
       },
     });
     expectCaught(5);
