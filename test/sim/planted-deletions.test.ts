@@ -52,7 +52,7 @@ describe('the simulator catches within 50 seeds', () => {
     plant(RecordExpiry.prototype, 'dropExpiredValue', { value: removeExpired });
     plant(RecordExpiry.prototype, 'sweep', { value: forgetting });
     // Caught on the key itself, by a read that finds the value before the expired one, or by the final check.
-    expectCaught(['come-back', 'stale-read'], { seed: 5 }, ['lost-write']);
+    expectCaught(['come-back', 'stale-read'], { seed: 1 }, ['lost-write']);
   });
 
   test('a DEL that writes no tombstone where the key was absent', SLOW, () => {

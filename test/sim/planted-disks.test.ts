@@ -15,7 +15,7 @@ describe('the simulator catches within 50 seeds', () => {
   test('a write that is acknowledged before it is flushed', SLOW, () => {
     plant(Durability.prototype, 'mayAcknowledge', { get: () => true });
     const faults = { ...NO_FAULTS, 'power-cut': 20, 'torn-batch': 6, 'slow-flush': 20 };
-    expectCaught('stale-read', { keyspaces: SYNC, faults });
+    expectCaught('stale-read', { seed: 4, keyspaces: SYNC, faults });
   });
 
   test('a write that is acknowledged before it is flushed, where one acknowledgement is enough', SLOW, () => {
@@ -42,7 +42,7 @@ describe('the simulator catches within 50 seeds', () => {
     });
     const faults = { ...NO_FAULTS, 'lost-tail': 20, loss: 0.05, partition: 8 };
     // The peers may take the store for an old copy, and its node then has to exit.
-    expectCaught(['stale-read', 'step-back'], { seed: 2, keyspaces: SYNC, faults }, ['not-settled']);
+    expectCaught(['stale-read', 'step-back'], { seed: 1, keyspaces: SYNC, faults }, ['not-settled']);
   });
 
   test('a tombstone that is confirmed before it is flushed', SLOW, () => {

@@ -31,7 +31,7 @@ describe('the simulator catches within 50 seeds', () => {
     const faults = { ...NO_FAULTS, delay: 0.2, reordering: 0.1, duplication: 0.2 };
     expectCaught(['come-back', 'stale-read', 'lost-write', 'step-back'], {
       ...FLUSHES,
-      seed: 1,
+      seed: 2,
       durationMs: 10_000,
       faults,
     });

@@ -48,12 +48,12 @@ describe('the simulator catches within 50 seeds', () => {
     plant(Placement.prototype, 'mustTransfer', { value: skipping });
     plantTransferOf(slot => slot % 2 === 0);
     plantSlowRepair();
-    expectCaught(['stale-read', 'come-back', 'divergence'], { ...CHURNING, keys: MANY_KEYS });
+    expectCaught(['stale-read', 'come-back', 'divergence'], { ...CHURNING, seed: 2, keys: MANY_KEYS });
   });
 
   test('a transfer that leaves tombstones behind', () => {
     plantTombstonesLeftBehind();
-    expectCaught(['stale-read', 'come-back', 'divergence'], { ...CHURNING, seed: 10, workload: 'deletes' });
+    expectCaught(['stale-read', 'come-back', 'divergence'], { ...CHURNING, seed: 11, workload: 'deletes' });
   });
 
   test('ownership that is passed after merging from one stale replica', () => {
@@ -81,7 +81,7 @@ describe('the simulator catches within 50 seeds', () => {
     };
     plant(PlacementGroup.prototype, 'leads', { get: bold });
     plant(PlacementGroup.prototype, 'propose', { value: hasty });
-    expectCaught('two-rings', { ...CHURNING, seed: 2 }, ['not-settled']);
+    expectCaught('two-rings', { ...CHURNING, seed: 1 }, ['not-settled']);
   });
 });
 

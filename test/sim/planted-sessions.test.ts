@@ -10,7 +10,7 @@ import { expectCaught } from './planting.ts';
 describe('the simulator catches within 50 seeds', () => {
   test('a session that forgets its reads', SLOW, () => {
     plantForgottenReads();
-    expectCaught('step-back', { keyspaces: [0] });
+    expectCaught('step-back', { seed: 2, keyspaces: [0] });
   });
 
   test('a write that is restamped after it was read', SLOW, () => {

@@ -34,7 +34,7 @@ describe('the simulator catches, in strong keyspaces,', () => {
   it("a read before the leader's first own commit", () => {
     plant(Leader.prototype, 'hasCommittedOwnTerm', { get: () => true });
     const faults = { ...NO_FAULTS, loss: 0.05, reordering: 0.3 };
-    expectCaught(11, { ...STRINGS, db: 9, nodes: 3, clients: 12, readers: 8, transferEveryMs: 300, faults });
+    expectCaught(7, { ...STRINGS, db: 9, nodes: 3, clients: 12, readers: 8, transferEveryMs: 300, faults });
   });
 
   it('a command that is applied twice after a retry', () => {

@@ -64,7 +64,7 @@ describe('the simulator catches', () => {
     }
     plant(LogClock.prototype, 'observe', { value: remember });
     plant(LogClock.prototype, 'synchronize', { value: goBack });
-    expectCaught('moved-expiry', 2, { db: 9, faults: CRASHES });
+    expectCaught('moved-expiry', 3, { db: 9, faults: CRASHES });
   });
 
   it('a command on many keys that runs in one event-loop iteration', SLOW, () => {

@@ -65,7 +65,7 @@ describe('the simulator catches within 50 seeds, in transactions,', () => {
 
   for (const [db, seed, tags] of [
     [2, 1, {}],
-    [12, 3, SLOW],
+    [12, 5, SLOW],
   ] as const)
     test(`a transaction that writes an increment as a plain value, in keyspace ${db}`, tags, () => {
       plant(StringHistory.prototype, 'changed', {

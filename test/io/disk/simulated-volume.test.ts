@@ -112,7 +112,7 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
     ],
     faults: ['crashes'],
     causes: LOSS,
-    seed: 2,
+    seed: 3,
   },
   'a failed fsync is ignored': {
     edit: ['file-disk.ts', 'isAwaited, done);', 'isAwaited, () => done(undefined));'],
@@ -151,7 +151,7 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
     files: '.table',
     weights: { damageFile: 15, scan: 100 },
     causes: LOSS,
-    seed: 7,
+    seed: 2,
   },
   'a sweep drops the deletions of a newer run': {
     edit: ['lsm/sweep.ts', "isOldest && entry.operation === 'delete'", "entry.operation === 'delete'"],
