@@ -110,11 +110,6 @@ export interface Description extends CommandFacts {
   readonly isBarrier?: boolean;
   /** The first log entry version in which strong keyspaces support the command (`log-version.ts`); default 1. */
   readonly logVersion?: number;
-  /**
-   * Whether the call has an option that needs `SINCE.redis88`. Commands that read or block declare this, because they
-   * may run before any log entry has raised the version. The handler still checks the version, for scripts.
-   */
-  needsRedis88?(args: readonly Buffer[]): boolean;
   /** Whether this call has an option that keyspaces other than strong ones run only as a transaction. */
   needsTransaction?(args: readonly Buffer[]): boolean;
   /** What differs in log entries before version 3, which follow Redis 7.0. */

@@ -157,11 +157,6 @@ export class RegisteredCommand implements CommandSpec {
     return since <= Math.max(SINCE.genericCommands, logVersion) || formerly?.isLocal === true;
   }
 
-  /** The first log version that can carry this call. */
-  logVersionOf(args: readonly Buffer[]): number {
-    return this.definition.needsRedis88?.(args) ? SINCE.redis88 : (this.definition.logVersion ?? FIRST_VERSION);
-  }
-
   /** Like `acceptsArgumentCount`, for a call in a log entry of this version. */
   acceptsArgumentCountIn(logVersion: number, argumentCount: number): boolean {
     const arity = logVersion >= SINCE.redis72 ? undefined : this.definition.formerly?.arity;

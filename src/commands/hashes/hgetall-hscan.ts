@@ -2,7 +2,7 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { parseRandomPairs, visitRandom } from '../core/random-elements.ts';
-import { parseScanOptions, scanCollection } from '../core/scan-options.ts';
+import { scanCollection } from '../core/scan-options.ts';
 import { HASH_DEFAULTS } from './hset-hget.ts';
 import { liveSize, withLiveFields } from './live-fields.ts';
 
@@ -68,10 +68,6 @@ const HSCAN: DatasetCommand = {
   usage: 'key cursor [MATCH pattern] [COUNT count] [NOVALUES]',
   arity: -3,
   summary: 'Iterate over a hash with a cursor',
-  needsRedis88(args) {
-    const options = parseScanOptions(args.slice(3), 'novalues');
-    return typeof options !== 'string' && options.noValues === true;
-  },
   run: context =>
     scanCollection(
       context,

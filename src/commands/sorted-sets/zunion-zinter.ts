@@ -1,5 +1,3 @@
-import { parseInteger } from '../../protocol/resp/int64.ts';
-import { isKeyword } from '../core/arguments.ts';
 import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
 import { countCommon, difference, intersection, type SetOperation, union } from './set-operations.ts';
 import { SORTED_SET_DEFAULTS } from './sorted-set-command.ts';
@@ -32,7 +30,6 @@ function readCommand(name: string, operation: SetOperation, options: Options, su
     name,
     usage: `numkeys key...${options.usage} [WITHSCORES]`,
     summary,
-    needsRedis88: args => args.slice(2 + (parseInteger(args[1]!) ?? 0)).some(option => isKeyword(option, 'count')),
     run(context) {
       const { args, keys } = context;
       openSets(keys, args.slice(1), name, [...options.names, 'withscores'], query =>

@@ -1,6 +1,5 @@
 import { sha1Hex } from '../../lib/sha.ts';
 import { DOLLAR, PLUS } from '../../protocol/resp/ascii.ts';
-import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { FIRST_ID, LAST_ID, parseId, type StreamId, textOfId } from '../../types/streams/stream-id.ts';
 import { isKeyword, isSymbol, MAX_TEXT_BYTES } from '../core/arguments.ts';
@@ -27,7 +26,6 @@ const XREAD: DatasetCommand = {
   flags: ['readonly', 'blocking', 'movablekeys'],
   keysAfter: { keyword: 'STREAMS', from: 1 },
   summary: 'Read entries after the given IDs, and optionally block for new ones',
-  needsRedis88: args => validRead(args, false)?.ids.some(id => isSymbol(id, PLUS)) === true,
   blocking: {
     ...blockingRead(false),
     beginsNow: args => parseRead(args, false).ids.some(id => isSymbol(id, DOLLAR)),
@@ -45,7 +43,6 @@ const XREADGROUP: DatasetCommand = {
   flags: ['write', 'blocking', 'movablekeys'],
   keysAfter: { keyword: 'STREAMS', from: 4 },
   summary: 'Read streams as a member of a consumer group, which delivers each entry to one consumer',
-  needsRedis88: args => validRead(args, true)?.minIdleMs !== undefined,
   blocking: { ...blockingRead(true), whenBlocked: emptyHistoryRead },
   run(context) {
     const options = parseRead(context.args, true, context.keys);
@@ -59,16 +56,6 @@ function streamIndexes(args: readonly Buffer[]): number[] {
   let at = 1;
   while (at < args.length && !isKeyword(args[at]!, 'streams')) at += isKeyword(args[at]!, 'group') ? 3 : 1;
   return Array.from({ length: Math.max(0, args.length - 1 - at) >> 1 }, (_, i) => at + 1 + i);
-}
-
-/** Undefined if the arguments are invalid. */
-function validRead(args: readonly Buffer[], isGroup: boolean): ReadOptions | undefined {
-  try {
-    return parseRead(args, isGroup);
-  } catch (error) {
-    if (error instanceof CommandError) return undefined;
-    throw error;
-  }
 }
 
 // Blocking

@@ -81,7 +81,7 @@ export function logVersionOf(args: readonly Buffer[]): number {
   if (isKeyword(args[0]!, RESOLVE)) return logVersionOf(args.slice(1));
   if (isKeyword(args[0]!, IN_SLOTS)) return logVersionOf(args.slice(2));
   if (isKeyword(args[0]!, READ_INDEX)) return logVersionOf(args.slice(1));
-  return knownCommand(args)?.logVersionOf(args) ?? FIRST_VERSION;
+  return knownCommand(args)?.definition.logVersion ?? FIRST_VERSION;
 }
 
 /** A replica that cannot parse an ACL rule denies everything, and so would diverge from the others. */

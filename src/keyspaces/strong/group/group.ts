@@ -3,7 +3,6 @@ import type { Census, CensusQuery } from '../../../commands/pubsub/census.ts';
 import { assert } from '../../../lib/assert.ts';
 import type { Rewrite, RewriteBudget } from '../../../lib/rewrite.ts';
 import { COPIED_PER_SLICE } from '../../../lib/time-slices.ts';
-import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { Configuration, type MemberId } from '../../../raft/configuration.ts';
 import type { Entry } from '../../../raft/entry.ts';
 import type { GroupSnapshot, StoredGroup } from '../../../raft/host/group-log.ts';
@@ -252,7 +251,7 @@ export class Group extends RaftMember<BatchResult> {
     const version = this.versions.known;
     if (this.leader === undefined || this.isSilent) return done(NOT_APPLIED);
     for (const request of requests) if (!fitsVersion(version, request)) return done(NOT_APPLIED);
-    const query = census || version < SINCE.subscriberCounts ? undefined : censusQueryOf(requests, this.keys);
+    const query = census ? undefined : censusQueryOf(requests, this.keys);
     if (query !== undefined) return this.#proposeAfterCensus(requests, query, done);
     // The leader overwrites this header in `stampEntry`.
     const time = { ms: this.#ports.clock.wallMs(), offsetMs: 0 };
