@@ -1,6 +1,6 @@
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
-import { isKeyword, parseName } from '../core/arguments.ts';
+import { isKeyword, keywordIn, parseName } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import { echo, NOT_AN_INTEGER, quote, wrongArity, wrongSubcommandCall } from '../core/errors.ts';
@@ -82,7 +82,7 @@ const CAT: ConnectionCommand<ClientsPort> = {
   run({ args, reply, server }) {
     if (args.length > 3) return reply.errorBytes(wrongSubcommandCall(args));
     if (args.length === 2) return writeTexts(reply, CATEGORIES);
-    const category = CATEGORIES.find(each => isKeyword(args[2]!, each));
+    const category = keywordIn(args[2]!, CATEGORIES);
     if (category === undefined) return reply.errorBytes(`ERR Unknown category '${echo(args[2]!)}'`);
     const commands = server.users.table.withSubcommands.filter(each => categoriesOf(each).includes(category));
     writeTexts(reply, commands.map(listedNameOf));

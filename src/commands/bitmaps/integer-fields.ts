@@ -1,5 +1,5 @@
 import { MAX_INTEGER_BYTES, parseExactInt64, parseInteger } from '../../protocol/resp/int64.ts';
-import { isKeyword } from '../core/arguments.ts';
+import { isKeyword, keywordIn } from '../core/arguments.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
 import { byteOfBit, NOT_A_BIT_OFFSET, parseBitOffset } from './bitmap-command.ts';
 
@@ -31,13 +31,13 @@ export function parseBitFields(args: readonly Buffer[]): readonly BitFieldOperat
   for (let i = 0; i < args.length; i++) {
     const left = args.length - i - 1;
     if (isKeyword(args[i]!, 'overflow') && left >= 1) {
-      const given = OVERFLOWS.find(name => isKeyword(args[i + 1]!, name));
+      const given = keywordIn(args[i + 1]!, OVERFLOWS);
       if (given === undefined) return 'ERR Invalid OVERFLOW type specified';
       overflow = given;
       i++;
       continue;
     }
-    const kind = (['get', 'set', 'incrby'] as const).find(name => isKeyword(args[i]!, name));
+    const kind = keywordIn(args[i]!, ['get', 'set', 'incrby']);
     const operands = kind === 'get' ? 2 : 3;
     if (kind === undefined || left < operands) return SYNTAX_ERROR;
     const field = parseField(args[i + 1]!, args[i + 2]!);

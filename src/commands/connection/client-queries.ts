@@ -1,4 +1,4 @@
-import { isKeyword } from '../core/arguments.ts';
+import { isKeyword, keywordIn } from '../core/arguments.ts';
 import type { Connection } from '../core/connection.ts';
 import { matchesGlobExactly } from '../core/glob.ts';
 import type { ServerBase } from '../core/server.ts';
@@ -95,7 +95,7 @@ export function matchesFilter(connection: Connection, filter: ClientFilter, mono
 }
 
 export function parseClientType(argument: Buffer): ClientType | undefined {
-  return isKeyword(argument, 'slave') ? 'replica' : CLIENT_TYPES.find(type => isKeyword(argument, type));
+  return isKeyword(argument, 'slave') ? 'replica' : keywordIn(argument, CLIENT_TYPES);
 }
 
 export function typeOf({ subscriptions }: Connection): ClientType {

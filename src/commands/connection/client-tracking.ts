@@ -1,5 +1,5 @@
 import { CommandError, replyingErrors } from '../../protocol/resp/command-error.ts';
-import { integerOf, isKeyword } from '../core/arguments.ts';
+import { integerOf, isKeyword, keywordIn } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import type { TrackingOptions, TrackingState } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
@@ -48,7 +48,7 @@ function track({ args, connection, reply, server }: CommandContext<ClusterPort &
 function parseOptions(args: readonly Buffer[], tracking: Tracking): RequestedOptions {
   const requested: RequestedOptions = { flags: new Set(), prefixes: [], redirect: 0 };
   for (let i = 3; i < args.length; i++) {
-    const flag = FLAGS.find(each => isKeyword(args[i]!, each));
+    const flag = keywordIn(args[i]!, FLAGS);
     if (flag !== undefined) requested.flags.add(flag);
     else if (i + 1 === args.length) throw new CommandError(SYNTAX_ERROR);
     else if (isKeyword(args[i]!, 'prefix'))

@@ -1,7 +1,7 @@
 import { CONSISTENCY_LEVELS } from '../../lib/replica-count.ts';
 import { keyspaceWith } from '../../protocol/redis/databases.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
-import { isKeyword } from '../core/arguments.ts';
+import { isKeyword, keywordIn } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { Consistency } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
@@ -55,7 +55,7 @@ function parse({ args, connection, server }: CommandContext<KeyspacesPort>): rea
 /** A count above N is rejected, not clamped: a client that asks for five replicas must not silently get three. */
 function parseCount(argument: Buffer, replicas: number): Consistency | 'default' | undefined {
   if (isKeyword(argument, 'default')) return 'default';
-  const keyword = CONSISTENCY_LEVELS.find(each => isKeyword(argument, each));
+  const keyword = keywordIn(argument, CONSISTENCY_LEVELS);
   if (keyword !== undefined) return keyword;
   const count = parseInteger(argument);
   return count !== undefined && count >= 1 && count <= replicas ? count : undefined;

@@ -2,7 +2,7 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { type GeoPoint, isOnMap } from '../../types/geo/geohash.ts';
-import { isKeyword } from '../core/arguments.ts';
+import { keywordIn } from '../core/arguments.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
 import { NOT_A_FLOAT } from '../core/errors.ts';
 import { parseScore } from '../sorted-sets/member-range.ts';
@@ -49,7 +49,7 @@ function withSixDigits(value: number): string {
 
 /** Parses a unit. @returns its length in metres. */
 export function unitFrom(argument: Buffer): number {
-  const unit = (['m', 'km', 'ft', 'mi'] as const).find(name => isKeyword(argument, name));
+  const unit = keywordIn(argument, ['m', 'km', 'ft', 'mi']);
   if (unit === undefined) throw new CommandError('ERR unsupported unit provided. please use M, KM, FT, MI');
   return UNITS[unit];
 }

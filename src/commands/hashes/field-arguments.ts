@@ -1,4 +1,5 @@
 import { absolute } from '../../storage/records/deadline.ts';
+import { keywordIn } from '../core/arguments.ts';
 import { TIME_OPTIONS, TIME_UNITS, type TimeUnit } from '../core/expiry-time.ts';
 // The arguments of the commands that take `FIELDS numfields field…`. The error texts are those of Redis 8.8.
 
@@ -108,10 +109,6 @@ function fieldsAt(args: readonly Buffer[], at: number, step: number, invalidCoun
   if (count >= 2 ** 31) throw new CommandError(invalidCount);
   if (at + 2 + step * count > args.length) throw new CommandError(WRONG_COUNT);
   return { first: at + 2, count };
-}
-
-function keywordIn<T extends string>(argument: Buffer, keywords: readonly T[]): T | undefined {
-  return keywords.find(keyword => isKeyword(argument, keyword));
 }
 
 function unknownArgument(argument: Buffer): CommandError {

@@ -1,3 +1,4 @@
+import { bisect } from '../../lib/bisect.ts';
 import { type Hash, isExpiring } from '../../types/collections/interfaces.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 
@@ -30,11 +31,5 @@ export function withLiveFields(keys: DatasetKeys, hash: Hash, use: (live: LiveFi
 
 /** The position of the live field with this index. `expired[i] - i` live fields precede the i-th expired one. */
 function positionOf(index: number, expired: Uint32Array): number {
-  let [low, high] = [0, expired.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (expired[middle]! - middle <= index) low = middle + 1;
-    else high = middle;
-  }
-  return index + low;
+  return index + bisect(expired.length, i => expired[i]! - i > index);
 }

@@ -7,7 +7,7 @@ import { absolute } from '../../storage/records/deadline.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { requireString } from '../../types/dataset/require-memory.ts';
-import { integerOf, isKeyword } from '../core/arguments.ts';
+import { integerOf, keywordIn } from '../core/arguments.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import type { KeyCommandContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
@@ -31,7 +31,7 @@ function parseRestoreOptions(args: readonly Buffer[]): RestoreOptions {
   let isAbsolute = false;
   let use: 'idletime' | 'freq' | undefined;
   for (let i = 4; i < args.length; i++) {
-    const option = (['replace', 'absttl', 'idletime', 'freq'] as const).find(each => isKeyword(args[i]!, each));
+    const option = keywordIn(args[i]!, ['replace', 'absttl', 'idletime', 'freq']);
     if (option === 'replace') replaces = true;
     else if (option === 'absttl') isAbsolute = true;
     else if (option === undefined || i + 1 === args.length || (use ?? option) !== option)

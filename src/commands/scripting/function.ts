@@ -1,5 +1,5 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
-import { isKeyword, truncatedText } from '../core/arguments.ts';
+import { isKeyword, keywordIn, truncatedText } from '../core/arguments.ts';
 import type { Command, ScriptCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { AnyContext, LibraryPolicy, ListedLibraries } from '../core/context.ts';
@@ -141,7 +141,7 @@ const RESTORE: ScriptCommand = {
   summary: 'Load libraries from the output of FUNCTION DUMP',
   run({ args, reply, functions }) {
     const [, , payload, given] = args;
-    const policy = given === undefined ? 'append' : POLICIES.find(each => isKeyword(given, each));
+    const policy = given === undefined ? 'append' : keywordIn(given, POLICIES);
     if (args.length > 4) reply.errorBytes(wrongSubcommandCall(args));
     else if (policy !== undefined) functions.restore(payload!, policy);
     else reply.error('ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.');

@@ -1,6 +1,6 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { redisVersionIn } from '../../protocol/redis/redis-version.ts';
-import { isKeyword } from '../core/arguments.ts';
+import { isKeyword, keywordIn } from '../core/arguments.ts';
 import type { Command } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { INFO_SECTIONS } from './info-sections.ts';
@@ -50,7 +50,7 @@ export const INFO: Command = {
 function replyScriptInfo({ args, keys, reply }: DatasetContext): void {
   const sections = scriptSections(keys.logVersion);
   const names = [...sections.map(([name]) => name), ...ALL_SECTIONS];
-  const requested = args.slice(1).map(argument => names.find(name => isKeyword(argument, name)));
+  const requested = args.slice(1).map(argument => keywordIn(argument, names));
   if (requested.includes(undefined))
     return reply.error('ERR INFO in a script has only the sections server, persistence and replication');
   const wantsAll = requested.length === 0 || ALL_SECTIONS.some(name => requested.includes(name));

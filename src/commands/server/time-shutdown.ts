@@ -2,7 +2,7 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { REDIS_VERSION } from '../../protocol/redis/redis-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { replicationOffsets } from '../cluster/slot-map.ts';
-import { isKeyword } from '../core/arguments.ts';
+import { isKeyword, keywordIn } from '../core/arguments.ts';
 import type { Command, PlainCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
@@ -78,7 +78,7 @@ const SHUTDOWN: Command = {
 
 /** There is no reply, as in Redis: the connection closes. */
 function shutDown({ args, connection, reply, server }: CommandContext<ProcessPort & StoragePort>): void {
-  const options = args.slice(1).map(option => SHUTDOWN_OPTIONS.find(name => isKeyword(option, name)));
+  const options = args.slice(1).map(option => keywordIn(option, SHUTDOWN_OPTIONS));
   const has = (name: (typeof SHUTDOWN_OPTIONS)[number]): boolean => options.includes(name);
   if (
     options.includes(undefined) ||

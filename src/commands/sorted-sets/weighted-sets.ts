@@ -3,7 +3,7 @@ import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { MemberSet, SortedSet } from '../../types/collections/interfaces.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { OPEN_KEY_BYTES } from '../../types/dataset/require-memory.ts';
-import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
+import { integerFrom, integerOf, isKeyword, keywordIn } from '../core/arguments.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { parseScore } from './member-range.ts';
 
@@ -73,7 +73,7 @@ function parseOptions(
   let withScores = false;
   let limit = 0;
   for (let i = 0; i < args.length; i++) {
-    const option = allowed.find(name => isKeyword(args[i]!, name));
+    const option = keywordIn(args[i]!, allowed);
     const left = args.length - i - 1;
     if (option === 'weights' && left >= sets.length) {
       for (const set of sets) set.weight = weightOf(args[++i]!, logVersion);
@@ -93,7 +93,7 @@ function weightOf(argument: Buffer, logVersion: number): number {
 
 function aggregateOf(argument: Buffer, logVersion: number): Aggregate {
   if (logVersion >= SINCE.redis88 && isKeyword(argument, 'count')) return 'count';
-  const aggregate = (['sum', 'min', 'max'] as const).find(name => isKeyword(argument, name));
+  const aggregate = keywordIn(argument, ['sum', 'min', 'max']);
   if (aggregate === undefined) throw new CommandError(SYNTAX_ERROR);
   return aggregate;
 }

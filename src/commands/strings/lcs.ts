@@ -3,7 +3,7 @@ import { MAX_STRING_BYTES } from '../../protocol/redis/key-limits.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
-import { integerOf, isKeyword } from '../core/arguments.ts';
+import { integerOf, isKeyword, keywordIn } from '../core/arguments.ts';
 import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
@@ -65,7 +65,7 @@ function parseOptions(args: readonly Buffer[]): Options {
   const given = new Set<string>();
   let minLength = 0;
   for (let i = 0; i < args.length; i++) {
-    const flag = ['len', 'idx', 'withmatchlen'].find(name => isKeyword(args[i]!, name));
+    const flag = keywordIn(args[i]!, ['len', 'idx', 'withmatchlen']);
     if (flag !== undefined) given.add(flag);
     else if (isKeyword(args[i]!, 'minmatchlen') && i + 1 < args.length) minLength = integerOf(args[++i]!);
     else throw new CommandError(SYNTAX_ERROR);

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
+import { bisect } from '../../lib/bisect.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
-import { bisect } from '../disk/lsm/bisect.ts';
 import {
   ArchiveError,
   type ArchiveFile,

@@ -2,6 +2,7 @@ import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import { assert } from '../../lib/assert.ts';
+import { bisect } from '../../lib/bisect.ts';
 import { totalLength } from '../../lib/sum.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { SlotSet } from '../../protocol/redis/slot-set.ts';
@@ -180,13 +181,6 @@ class ActorLog {
 
   /** The index of the first write after the timestamp. */
   #indexAbove(stamp: Stamp): number {
-    let low = 0;
-    let high = this.#length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#stamps[middle]! <= stamp) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return bisect(this.#length, i => this.#stamps[i]! > stamp);
   }
 }

@@ -4,6 +4,7 @@ import { rangesInRegionOf, servedRanges } from '../../commands/cluster/cluster-s
 import type { Membership, ServerNode, ServerSlotRange } from '../../commands/server-interfaces/cluster.ts';
 import type { ServerShards } from '../../commands/server-interfaces/replication.ts';
 import type { Database } from '../../keyspaces/database.ts';
+import { bisect } from '../../lib/bisect.ts';
 import { type HashKey, halfSipHash } from '../../lib/half-sip-hash.ts';
 import type { NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
 import { inRegion } from '../../lib/region.ts';
@@ -200,15 +201,9 @@ export class MembershipView implements Membership {
   }
 }
 
-/** Binary search in ranges that cover all slots. */
+/** @param ranges cover all slots, in order. */
 function rangeWith(ranges: readonly ServerSlotRange[], slot: number): ServerSlotRange | undefined {
-  let [low, high] = [0, ranges.length - 1];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (ranges[middle]!.last < slot) low = middle + 1;
-    else high = middle;
-  }
-  return ranges[low];
+  return ranges[bisect(ranges.length, i => ranges[i]!.last >= slot)];
 }
 
 function isUp(node: ServerNode): boolean {

@@ -1,6 +1,5 @@
 import { ByteWriter } from '../../lib/byte-writer.ts';
-import { MINUS, ZERO } from '../resp/ascii.ts';
-import { parseExactInt64 } from '../resp/int64.ts';
+import { parseExactInt64, parseShortInteger } from '../resp/int64.ts';
 import { compress } from './lzf.ts';
 import { INT8, LZF } from './rdb-input.ts';
 
@@ -75,16 +74,8 @@ const SCRATCH_VIEW = new DataView(SCRATCH.buffer, SCRATCH.byteOffset);
 
 /** Like `integerIn`, for 32 bits and without allocating. */
 function int32In(bytes: Uint8Array): number | undefined {
-  const start = bytes[0] === MINUS ? 1 : 0;
-  if (start === bytes.length || (bytes[start] === ZERO && bytes.length > 1)) return undefined;
-  let value = 0;
-  for (let at = start; at < bytes.length; at++) {
-    const digit = bytes[at]! - ZERO;
-    if (digit < 0 || digit > 9) return undefined;
-    value = 10 * value + digit;
-  }
-  const signed = start === 0 ? value : -value;
-  return (signed | 0) === signed ? signed : undefined;
+  const value = parseShortInteger(bytes);
+  return value !== undefined && (value | 0) === value ? value : undefined;
 }
 
 /** Parses the bytes as an integer in canonical form. */

@@ -1,3 +1,4 @@
+import { bisect } from '../../lib/bisect.ts';
 import { NumberList } from '../../lib/chunked-array.ts';
 import { ZERO } from '../resp/ascii.ts';
 import { readListpack } from './packed-collections.ts';
@@ -254,14 +255,9 @@ function indexPending(input: RdbInput): PendingLookup {
   // Redis writes them in order.
   if (offsets.some((at, i) => i > 0 && byId(offsets[i - 1]!, at) > 0)) offsets.sort(byId);
   return id => {
-    let [low, high] = [0, offsets.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (compareIds(bytes, offsets[middle]!, id, 0) <= 0) low = middle + 1;
-      else high = middle;
-    }
-    if (low === 0 || compareIds(bytes, offsets[low - 1]!, id, 0) !== 0) return undefined;
-    entries.at = offsets[low - 1]!;
+    const at = offsets[bisect(offsets.length, i => compareIds(bytes, offsets[i]!, id, 0) > 0) - 1];
+    if (at === undefined || compareIds(bytes, at, id, 0) !== 0) return undefined;
+    entries.at = at;
     return readPending(entries);
   };
 }

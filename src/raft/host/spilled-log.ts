@@ -1,3 +1,4 @@
+import { bisect } from '../../lib/bisect.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
 import type { ScratchFile, ScratchSpace } from '../../lib/ports/scratch-space.ts';
 import type { MemberId } from '../configuration.ts';
@@ -119,13 +120,7 @@ export class SpilledLog implements OlderEntries {
 
   /** How many files end at or before this index. */
   #countUpTo(index: number): number {
-    let [low, high] = [0, this.#files.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (this.#files[middle]!.last <= index) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return bisect(this.#files.length, i => this.#files[i]!.last > index);
   }
 }
 

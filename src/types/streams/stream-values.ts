@@ -180,9 +180,9 @@ const out = new ByteWriter();
  */
 export function entryBytes(parts: readonly Uint8Array[]): Buffer {
   out.reset();
-  writeLength(parts.length);
+  out.varint(parts.length);
   for (const part of parts) {
-    writeLength(part.length);
+    out.varint(part.length);
     out.raw(part);
   }
   return out.view();
@@ -233,12 +233,6 @@ export class EntryParts {
       if (byte < 0x80) return length;
     }
   }
-}
-
-function writeLength(length: number): void {
-  let rest = length;
-  for (; rest >= 0x80; rest >>>= 7) out.u8((rest & 0x7f) | 0x80);
-  out.u8(rest);
 }
 
 export function damagedEntry(id: StreamId): string {

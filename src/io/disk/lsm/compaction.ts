@@ -3,8 +3,8 @@
  * space of overwritten and deleted entries. The tree may be written between two steps, which only appends runs.
  */
 import { assert } from '../../../lib/assert.ts';
+import { bisect } from '../../../lib/bisect.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
-import { bisect } from './bisect.ts';
 import { DeletedRanges } from './deleted-ranges.ts';
 import type { LsmTree } from './lsm-tree.ts';
 import { bytesOf, type Run, tablesOf, type Version } from './manifest.ts';

@@ -1,4 +1,4 @@
-import { bisect } from './bisect.ts';
+import { bisect } from '../../../lib/bisect.ts';
 
 type Bytes = Uint8Array;
 

@@ -1,7 +1,7 @@
+import { bisect } from '../../../lib/bisect.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { KeyRange } from '../../../lib/ports/disk.ts';
 import { BlockReader, BlockWriter, type FilledBlock } from '../batch-block.ts';
-import { bisect } from './bisect.ts';
 import type { DeletedRanges } from './deleted-ranges.ts';
 import { rangesIn, sortedChanges } from './sorted-changes.ts';
 

@@ -1,9 +1,9 @@
 import { crc32 } from 'node:zlib';
+import { bisect } from '../../../lib/bisect.ts';
 import { free, NO_BYTES } from '../../../lib/own-bytes.ts';
 import { BlockReader, CHECKSUM_BYTES, endOfEntry } from '../batch-block.ts';
 import { readInto } from '../blocking-files.ts';
 import { isUnreadable } from '../disk-failure.ts';
-import { bisect } from './bisect.ts';
 import type { DeletedRanges } from './deleted-ranges.ts';
 import type { Run } from './manifest.ts';
 import {

@@ -1,3 +1,4 @@
+import { bisect } from '../../../lib/bisect.ts';
 import { NumberList } from '../../../lib/chunked-array.ts';
 import { stable } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
@@ -55,7 +56,7 @@ export class StreamMetadata implements SortedMap {
     if (!isBefore(this.#open.elements[0]) || isBefore(this.#open.elements.at(-1)))
       this.#openLast(leaf => isBefore(this.#stream.readLeaf(this.#pages.at(leaf)).next().value!));
     const { start, elements } = this.#open;
-    return start + countWhile(elements.length, i => isBefore(elements[i]));
+    return start + bisect(elements.length, i => !isBefore(elements[i]));
   }
 
   visit(from: number, count: number, each: (key: Buffer, value: Buffer) => void): void {
@@ -75,7 +76,7 @@ export class StreamMetadata implements SortedMap {
   /** Opens the last leaf for which the condition holds, or else the first. */
   #openLast(holds: (leaf: number) => boolean): void {
     if (this.size === 0) return;
-    const leaf = countWhile(this.#pages.length - 1, i => holds(i + 1));
+    const leaf = bisect(this.#pages.length - 1, i => !holds(i + 1));
     const start = this.#starts.at(leaf);
     if (start !== this.#open.start || this.#open.elements.length === 0)
       this.#open = { start, elements: beforeEntries(this.#stream.readLeaf(this.#pages.at(leaf))) };
@@ -89,17 +90,6 @@ function beforeEntries(elements: Iterable<Element>): readonly Element[] {
     found.push({ name: stable(name), value: stable(value) });
   }
   return found;
-}
-
-/** Binary search. The indexes for which the condition holds must come first. */
-function countWhile(length: number, holds: (index: number) => boolean): number {
-  let low = 0;
-  for (let high = length; low < high;) {
-    const middle = (low + high) >>> 1;
-    if (holds(middle)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
 
 function refuseChange(): never {

@@ -27,9 +27,7 @@ export function writeLeaf(leaf: Leaf, out: ByteWriter, isHeaderEnough = false): 
   if (isHeaderEnough) return;
   for (let slot = 0; slot < count; slot++) {
     const size = leaf.entryWordAt(slot) & SIZE_MASK;
-    let rest = size;
-    for (; rest >= 0x80; rest >>>= 7) out.u8((rest & 0x7f) | 0x80);
-    out.u8(rest);
+    out.varint(size);
     for (let i = firstWord(layout, size); i < layout.words; i++) out.u32(leaf.wordAt(slot, i));
     const from = leaf.entryOffsetAt(slot);
     out.raw(bytes, from, from + (size & LENGTH_MASK));

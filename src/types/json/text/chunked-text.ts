@@ -1,4 +1,5 @@
 import { assert } from '../../../lib/assert.ts';
+import { bisect } from '../../../lib/bisect.ts';
 import type { ByteWriter } from '../../../lib/byte-writer.ts';
 import type { Meter } from '../../dataset/meter.ts';
 import { MAX_NAME_BYTES } from '../limits.ts';
@@ -39,14 +40,8 @@ export class ChunkedText {
   positionOf(offset: number): number {
     const offsets = this.#offsets;
     if (offset >= offsets[this.#lastPosition]! && offset < offsets[this.#lastPosition + 1]!) return this.#lastPosition;
-    let low = 0;
-    for (let high = this.chunks.length - 1; low < high;) {
-      const middle = (low + high + 1) >>> 1;
-      if (offsets[middle]! <= offset) low = middle;
-      else high = middle - 1;
-    }
-    this.#lastPosition = low;
-    return low;
+    this.#lastPosition = bisect(this.chunks.length - 1, i => offsets[i + 1]! > offset);
+    return this.#lastPosition;
   }
 
   /** What turns an offset into an index of the chunk. */
