@@ -1,6 +1,6 @@
-import { authRequests, type Endpoint } from '../../io/redis-client/endpoint.ts';
+import type { Endpoint } from '../../io/redis-client/endpoint.ts';
 import { endpointOf, type NodeEntry } from '../../io/redis-client/node-list.ts';
-import { sendRequests, throwOnError } from '../../io/redis-client/resp-client.ts';
+import { callNode } from '../../io/redis-client/resp-client.ts';
 import { listAllShards, type ShardList } from '../../io/redis-client/shard-list.ts';
 import { sum } from '../../lib/sum.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
@@ -106,14 +106,12 @@ function bytesPerNode(parts: readonly KeyspaceUsage[], count: number, regions: n
 
 async function usageOf(member: NodeEntry, entry: Endpoint, timeoutMs: number): Promise<Usage> {
   const node = member.get('name')!;
-  const address = endpointOf(member, entry);
-  const requests = [...authRequests(address), ['INFO', 'memory', 'coterie']];
-  const replies = await sendRequests(address, requests, timeoutMs)
-    .then(throwOnError)
-    .catch((error: Error) => {
+  const reply = await callNode(endpointOf(member, entry), ['INFO', 'memory', 'coterie'], timeoutMs).catch(
+    (error: Error) => {
       throw new Error(`${node} does not report its memory: ${error.message}`);
-    });
-  const info = String(replies.at(-1));
+    },
+  );
+  const info = String(reply);
   const keyspaces = [...info.matchAll(/^keyspace_(\d+):(.*)$/gm)].flatMap(([, db, line]) => {
     const fields = Object.fromEntries(line!.split(',').map(field => field.split('=')));
     if (fields.maxmemory_policy?.startsWith('allkeys-')) return [];

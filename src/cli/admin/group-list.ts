@@ -1,6 +1,5 @@
 import type { Endpoint } from '../../io/redis-client/endpoint.ts';
-import { fieldOf, type Reply } from '../../io/redis-client/resp-client.ts';
-import { callNode } from '../../io/redis-client/shard-list.ts';
+import { callNode, fieldOf, type Reply } from '../../io/redis-client/resp-client.ts';
 
 /** A Raft group, from `COTERIE GROUPS`. */
 export interface GroupEntry {

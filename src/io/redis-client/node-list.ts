@@ -2,8 +2,8 @@ import { isIP } from 'node:net';
 import { parseAddress } from '../../config/address.ts';
 import { formatAddress } from '../../lib/ports/outbox.ts';
 import { Failure } from '../process/failure.ts';
-import { authRequests, type Endpoint } from './endpoint.ts';
-import { type Reply, sendRequests, throwOnError } from './resp-client.ts';
+import type { Endpoint } from './endpoint.ts';
+import { callNode, type Reply } from './resp-client.ts';
 
 const DISCOVERY_TIMEOUT_MS = 5_000;
 
@@ -12,8 +12,7 @@ export type NodeEntry = ReadonlyMap<string, string>;
 
 /** Queries a node for the members of its cluster. @throws an Error with the reason if there is no valid reply. */
 export async function listNodes(address: Endpoint, timeoutMs: number): Promise<NodeEntry[]> {
-  const replies = await sendRequests(address, [...authRequests(address), ['COTERIE', 'NODES']], timeoutMs);
-  const list = throwOnError(replies).at(-1);
+  const list = await callNode(address, ['COTERIE', 'NODES'], timeoutMs);
   if (!Array.isArray(list)) throw new Error('the reply to COTERIE NODES is not a list');
   return list.map(toEntry);
 }

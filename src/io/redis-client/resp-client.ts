@@ -2,7 +2,7 @@ import { Socket } from 'node:net';
 import RedisParser from 'redis-parser';
 import { milliseconds } from '../../lib/milliseconds.ts';
 import { encodeRequest } from '../../protocol/resp/request-encoder.ts';
-import { connectTo, type Endpoint } from './endpoint.ts';
+import { authRequests, connectTo, type Endpoint } from './endpoint.ts';
 
 /** A RESP2 reply. An error reply is an `Error`. */
 export type Reply<Text = string> = Text | number | null | Error | readonly Reply<Text>[];
@@ -112,6 +112,11 @@ export async function sendRequests(
   } finally {
     connection.close();
   }
+}
+
+/** Logs in on a new connection and runs one request. @throws an Error for an error reply, or if there is none. */
+export async function callNode(address: Endpoint, request: Request, timeoutMs = 5_000): Promise<Reply> {
+  return throwOnError(await sendRequests(address, [...authRequests(address), request], timeoutMs)).at(-1)!;
 }
 
 export function firstErrorIn(replies: readonly Reply<unknown>[]): Error | undefined {

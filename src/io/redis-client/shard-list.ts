@@ -1,8 +1,6 @@
 import { sum } from '../../lib/sum.ts';
-import { authRequests, type Endpoint } from './endpoint.ts';
-import { fieldOf, type Reply, type Request, sendRequests, throwOnError } from './resp-client.ts';
-
-const TIMEOUT_MS = 5_000;
+import type { Endpoint } from './endpoint.ts';
+import { callNode, fieldOf, type Reply } from './resp-client.ts';
 
 /** The reply to `COTERIE SHARDS`. */
 export interface ShardList {
@@ -21,11 +19,6 @@ export interface ShardList {
   readonly refusals: readonly { readonly command: string; readonly calls: number }[];
   /** As in `ServerShards`. */
   readonly hasSplitMset?: boolean;
-}
-
-/** @throws an Error for an error reply, or if there is none. */
-export async function callNode(address: Endpoint, request: Request): Promise<Reply> {
-  return throwOnError(await sendRequests(address, [...authRequests(address), request], TIMEOUT_MS)).at(-1)!;
 }
 
 export async function listShards(address: Endpoint, db: number): Promise<ShardList> {
