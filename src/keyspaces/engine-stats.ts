@@ -2,19 +2,9 @@ import type { Histogram } from '../lib/histogram.ts';
 import type { NodeName } from '../lib/ports/outbox.ts';
 
 /** Gauges for `INFO`, which shows the sums over all engines. */
-export interface EngineGauges {
-  readonly hintsPending: number;
-  readonly hintsBytes: number;
-  readonly quarantined: number;
-  readonly quarantineOverflowed: number;
-  readonly conflicts: number;
-  readonly conflictsKept: number;
-  readonly conflictsBytes: number;
-  /** Keys that this process has deleted because they expired. */
-  readonly expiredKeys: number;
-}
+export type EngineGauges = Readonly<typeof NO_GAUGES>;
 
-export const NO_GAUGES: EngineGauges = {
+export const NO_GAUGES = {
   hintsPending: 0,
   hintsBytes: 0,
   quarantined: 0,
@@ -22,6 +12,7 @@ export const NO_GAUGES: EngineGauges = {
   conflicts: 0,
   conflictsKept: 0,
   conflictsBytes: 0,
+  /** Keys that this process has deleted because they expired. */
   expiredKeys: 0,
 };
 

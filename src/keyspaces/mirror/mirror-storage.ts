@@ -127,9 +127,6 @@ export class MirrorStorage implements EngineStorage {
     return this.#databases.flatMap(({ keyspace }) => tables.map(table => rangeOf(table, keyspace.policy.db)));
   }
 
-  resume(): void {}
-  persistCompleteness(): void {}
-
   /**
    * Persists every change from now on. For a keyspace that is now configured as in-memory, deletes its data on disk.
    */

@@ -92,10 +92,6 @@ export class TermIndex {
     return this.#counts.get(id);
   }
 
-  has(id: number, document: number): boolean {
-    return this.#postings.findByWords(id, document).isFound;
-  }
-
   /** Valid until the next change. */
   payloadOf(id: number, document: number): Buffer | undefined {
     const cursor = this.#postings.findByWords(id, document);
