@@ -85,9 +85,7 @@ export class ByteWriter {
   natural(value: number): void {
     if (!Number.isSafeInteger(value) || value < 0)
       throw new AssertionError(`Cannot write ${value}: it is not a non-negative safe integer`);
-    this.#reserve(8);
-    this.#view.setFloat64(this.#length, value);
-    this.#length += 8;
+    this.f64(value);
   }
 
   /** Writes `bytes[start, end)` without a length; the reader must know it. */
@@ -147,7 +145,11 @@ export class ByteWriter {
   }
 
   #reserve(more: number): void {
-    if (this.#length + more <= this.#bytes.length) return;
+    if (this.#length + more > this.#bytes.length) this.#grow(more);
+  }
+
+  /** Apart from `#reserve`, which must be short enough to be inlined into every write. */
+  #grow(more: number): void {
     const capacity = Math.max(this.#bytes.length * 2, this.#length + more);
     this.willGrow?.(capacity - this.#bytes.length);
     const larger = Buffer.allocUnsafeSlow(capacity);

@@ -2,7 +2,7 @@ import type { Peer } from '../../cluster/peers/peer.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { MAX_EXPECTED } from '../../storage/record-store.ts';
-import { decodeBatchedWrites, PART_LENGTH_BYTES } from '../wire/batch-messages.ts';
+import { decodeBatchedWrites, FORWARD_TYPES, PART_LENGTH_BYTES } from '../wire/batch-messages.ts';
 import { Claim, Heartbeat } from '../wire/claim-messages.ts';
 import { CompareFields, DifferingFields } from '../wire/field-messages.ts';
 import type { Forward, ForwardReply } from '../wire/forward-messages.ts';
@@ -15,6 +15,7 @@ import {
   ListedKeys,
   ListKeys,
 } from '../wire/key-messages.ts';
+import type { Layout } from '../wire/layout.ts';
 import { MessageType } from '../wire/message-type.ts';
 import {
   BaseMissing,
@@ -74,6 +75,9 @@ export interface Receivers {
   readonly flushes: Flushes;
 }
 
+/** Gets a reader that is after the type byte, and the whole message. */
+type Handler = (from: Peer, input: ByteReader, message: Buffer) => void;
+
 /**
  * Decodes data messages and dispatches each to its component. Requests of a future epoch are buffered until it is
  * adopted.
@@ -81,137 +85,102 @@ export interface Receivers {
 export class MessageRouter {
   readonly #receivers: Receivers;
   readonly #futureEpoch: FutureEpochQueue;
+  /** By message type. */
+  readonly #handlers: Handler[] = [];
 
   constructor(receivers: Receivers, futureEpoch: FutureEpochQueue) {
     this.#receivers = receivers;
     this.#futureEpoch = futureEpoch;
+    this.#routeOperations(receivers);
+    this.#routeMaintenance(receivers);
   }
 
   /**
    * @throws MalformedMessageError if the message cannot be decoded. That is its sender's fault; the caller reports it.
    */
   receive(from: Peer, message: Buffer): void {
-    const to = this.#receivers;
-    const { messages, batchMessages, codec } = to.context;
-    const type = message[0];
-    const input = readerOf(message, 1);
-    switch (type) {
-      case MessageType.replicate: {
-        const write = messages.decodeReplicate(input);
-        const isTaken = to.replica.onReplicate(from, write, slotOf(write.key));
-        if (!isTaken) this.#futureEpoch.keep(from, message, write.record.dot.stamp);
-        return;
-      }
-      case MessageType.replicateDelta: {
-        const write = codec.decode(ReplicateDelta, input);
-        if (!to.replica.onDelta(from, write, slotOf(write.key)))
-          this.#futureEpoch.keep(from, message, write.record.dot.stamp);
-        return;
-      }
-      case MessageType.baseMissing:
-        return to.coordinator.writes.onBaseMissing(from, codec.decode(BaseMissing, input));
-      case MessageType.relay: {
-        const write = messages.decodeReplicate(input);
-        const isTaken = to.replica.onRelay(from, write, slotOf(write.key));
-        if (!isTaken) this.#futureEpoch.keep(from, message, write.record.dot.stamp);
-        return;
-      }
-      case MessageType.batchedWrites:
-        return this.#onBatchedWrites(from, message);
-      case MessageType.replicated:
-        return to.coordinator.writes.onReplicated(from, messages.decodeReplicated(input));
-      case MessageType.read: {
-        const read = messages.decodeRead(input);
-        if (!to.replica.onRead(from, read, slotOf(read.key))) this.#futureEpoch.keep(from, message);
-        return;
-      }
-      case MessageType.readReply:
-        return to.coordinator.reads.onReadReply(from, messages.decodeReadReply(input));
-      case MessageType.batchedRead:
-        return to.replica.onBatchedRead(from, batchMessages.decodeRead(input));
-      case MessageType.batchedReadReply:
-        return to.coordinator.reads.batched.onReply(from, batchMessages.decodeReadReply(input));
-      case MessageType.compareFields:
-        return to.coordinator.reads.comparisons.onCompare(from, codec.decode(CompareFields, input));
-      case MessageType.differingFields:
-        return to.coordinator.reads.comparisons.onDiffering(from, codec.decode(DifferingFields, input));
-      case MessageType.forward:
-      case MessageType.forwardReply:
-      case MessageType.sessionForward:
-      case MessageType.sessionForwardReply:
-        return this.#receiveGroup(from, [this.#decodeGrouped(type, input)!]);
-      case MessageType.claim:
-        return to.firstOwners.onClaim(from, codec.decode(Claim, input));
-      case MessageType.heartbeat:
-        return to.firstOwners.onHeartbeat(from, codec.decode(Heartbeat, input));
-      case MessageType.syncOpen:
-        return to.antiEntropy.responder.onOpen(from, codec.decode(SyncOpen, input));
-      case MessageType.syncRoot:
-        return to.antiEntropy.onRoot(from, codec.decode(SyncRoot, input));
-      case MessageType.syncCompare:
-        return to.antiEntropy.responder.onCompare(from, codec.decode(SyncCompare, input));
-      case MessageType.syncDiffering:
-        return to.antiEntropy.onDiffering(from, codec.decode(SyncDiffering, input));
-      case MessageType.syncPage:
-        return to.antiEntropy.responder.onPage(from, codec.decode(SyncPage, input));
-      case MessageType.syncPageReply:
-        return to.antiEntropy.onPageReply(from, codec.decode(SyncPageReply, input));
-      case MessageType.largeValueNotice: {
-        const { answers, id, bytes } = codec.decode(LargeValueNotice, input);
-        if (answers === 'read') return to.coordinator.reads.onLargeValueNotice(from, id, bytes);
-        if (answers === 'forward') return to.forwarder.onLargeValueNotice(id, bytes);
-        return to.antiEntropy.onLargeValueNotice(from, id, bytes);
-      }
-      case MessageType.fallback: {
-        const request = codec.decode(FallbackRequest, input);
-        return to.fallback.onRequest(from, request, slotOf(request.key));
-      }
-      case MessageType.hint: {
-        const hint = codec.decode(HintHandoff, input);
-        return to.replica.onHint(from, hint, slotOf(hint.key));
-      }
-      case MessageType.hinted:
-        return to.hintReplay.onHinted(from, codec.decode(Hinted, input));
-      case MessageType.barrier:
-        return to.barrier.onBarrier(from, codec.decode(BarrierRequest, input));
-      case MessageType.barrierReply:
-        return to.barrier.onBarrierReply(from, codec.decode(BarrierReply, input));
-      case MessageType.collect:
-        return to.collectingReplica.onRequest(from, codec.decode(CollectRequest, input));
-      case MessageType.collectReply:
-        return to.collector.onReply(from, codec.decode(CollectReply, input));
-      case MessageType.collected:
-        return to.collectingReplica.onCollected(from, codec.decode(Collected, input));
-      case MessageType.convergence:
-        return to.convergence.onRequest(from, codec.decode(ConvergenceRequest, input));
-      case MessageType.convergenceReply:
-        return to.convergence.onReply(from, codec.decode(ConvergenceReply, input));
-      case MessageType.listKeys:
-        return to.lister.onList(from, codec.decode(ListKeys, input));
-      case MessageType.listedKeys:
-        return to.lister.polls.receive(from, codec.decode(ListedKeys, input));
-      case MessageType.countKeys:
-        return to.keyCounter.onCount(from, codec.decode(CountKeys, input));
-      case MessageType.countedKeys:
-        return to.keyCounter.polls.receive(from, codec.decode(CountedKeys, input));
-      case MessageType.latestStamp:
-        return to.flushes.onRequest(from, codec.decode(LatestStampRequest, input));
-      case MessageType.latestStampReply:
-        return to.flushes.polls.receive(from, codec.decode(LatestStampReply, input));
-      case MessageType.flushed:
-        return to.flushes.onFlushed(from, codec.decode(Flushed, input));
-      default:
-        throw new MalformedMessageError(`Cannot read a message: type ${type} is unknown`);
-    }
+    const handle = this.#handlers[message[0]!];
+    if (handle === undefined) throw new MalformedMessageError(`Cannot read a message: type ${message[0]} is unknown`);
+    handle(from, readerOf(message, 1), message);
+  }
+
+  #on<T>(layout: Layout<T>, handle: (from: Peer, decoded: T, message: Buffer) => void): void {
+    const { codec } = this.#receivers.context;
+    this.#handlers[layout.type] = (from, input, message) => handle(from, codec.decode(layout, input), message);
+  }
+
+  /** The messages that clients' reads and writes cause. */
+  #routeOperations({ context, replica, coordinator, forwarder, firstOwners, antiEntropy, fallback }: Receivers): void {
+    const { messages, batchMessages } = context;
+    const { reads, writes } = coordinator;
+    const [handlers, futureEpoch] = [this.#handlers, this.#futureEpoch];
+    handlers[MessageType.replicate] = (from, input, message) => {
+      const write = messages.decodeReplicate(input);
+      if (!replica.onReplicate(from, write, slotOf(write.key))) futureEpoch.keep(from, message, write.record.dot.stamp);
+    };
+    handlers[MessageType.relay] = (from, input, message) => {
+      const write = messages.decodeReplicate(input);
+      if (!replica.onRelay(from, write, slotOf(write.key))) futureEpoch.keep(from, message, write.record.dot.stamp);
+    };
+    this.#on(ReplicateDelta, (from, write, message) => {
+      if (!replica.onDelta(from, write, slotOf(write.key))) futureEpoch.keep(from, message, write.record.dot.stamp);
+    });
+    handlers[MessageType.read] = (from, input, message) => {
+      const read = messages.decodeRead(input);
+      if (!replica.onRead(from, read, slotOf(read.key))) futureEpoch.keep(from, message);
+    };
+    handlers[MessageType.replicated] = (from, input) => writes.onReplicated(from, messages.decodeReplicated(input));
+    handlers[MessageType.readReply] = (from, input) => reads.onReadReply(from, messages.decodeReadReply(input));
+    handlers[MessageType.batchedWrites] = (from, input, batch) => this.#onBatchedWrites(from, input, batch);
+    handlers[MessageType.batchedRead] = (from, input) => replica.onBatchedRead(from, batchMessages.decodeRead(input));
+    handlers[MessageType.batchedReadReply] = (from, input) =>
+      reads.batched.onReply(from, batchMessages.decodeReadReply(input));
+    for (const type of FORWARD_TYPES)
+      handlers[type] = (from, input) => this.#receiveGroup(from, new Group().add(this.#decodeGrouped(type, input)!));
+    this.#on(BaseMissing, (from, reply) => writes.onBaseMissing(from, reply));
+    this.#on(CompareFields, (from, request) => reads.comparisons.onCompare(from, request));
+    this.#on(DifferingFields, (from, reply) => reads.comparisons.onDiffering(from, reply));
+    this.#on(FallbackRequest, (from, request) => fallback.onRequest(from, request, slotOf(request.key)));
+    this.#on(Claim, (from, claim) => firstOwners.onClaim(from, claim));
+    this.#on(Heartbeat, (from, heartbeat) => firstOwners.onHeartbeat(from, heartbeat));
+    this.#on(LargeValueNotice, (from, { answers, id, bytes }) => {
+      if (answers === 'read') reads.onLargeValueNotice(from, id, bytes);
+      else if (answers === 'forward') forwarder.onLargeValueNotice(id, bytes);
+      else antiEntropy.onLargeValueNotice(from, id, bytes);
+    });
+  }
+
+  /** The messages of repairs, of the collection of tombstones, and of commands on a whole keyspace. */
+  #routeMaintenance(to: Receivers): void {
+    this.#on(SyncOpen, (from, request) => to.antiEntropy.responder.onOpen(from, request));
+    this.#on(SyncRoot, (from, reply) => to.antiEntropy.onRoot(from, reply));
+    this.#on(SyncCompare, (from, request) => to.antiEntropy.responder.onCompare(from, request));
+    this.#on(SyncDiffering, (from, reply) => to.antiEntropy.onDiffering(from, reply));
+    this.#on(SyncPage, (from, request) => to.antiEntropy.responder.onPage(from, request));
+    this.#on(SyncPageReply, (from, reply) => to.antiEntropy.onPageReply(from, reply));
+    this.#on(HintHandoff, (from, hint) => to.replica.onHint(from, hint, slotOf(hint.key)));
+    this.#on(Hinted, (from, id) => to.hintReplay.onHinted(from, id));
+    this.#on(BarrierRequest, (from, request) => to.barrier.onBarrier(from, request));
+    this.#on(BarrierReply, (from, reply) => to.barrier.onBarrierReply(from, reply));
+    this.#on(CollectRequest, (from, request) => to.collectingReplica.onRequest(from, request));
+    this.#on(CollectReply, (from, reply) => to.collector.onReply(from, reply));
+    this.#on(Collected, (from, notice) => to.collectingReplica.onCollected(from, notice));
+    this.#on(ConvergenceRequest, (from, request) => to.convergence.onRequest(from, request));
+    this.#on(ConvergenceReply, (from, reply) => to.convergence.onReply(from, reply));
+    this.#on(ListKeys, (from, request) => to.lister.onList(from, request));
+    this.#on(ListedKeys, (from, reply) => to.lister.polls.receive(from, reply));
+    this.#on(CountKeys, (from, request) => to.keyCounter.onCount(from, request));
+    this.#on(CountedKeys, (from, reply) => to.keyCounter.polls.receive(from, reply));
+    this.#on(LatestStampRequest, (from, request) => to.flushes.onRequest(from, request));
+    this.#on(LatestStampReply, (from, reply) => to.flushes.polls.receive(from, reply));
+    this.#on(Flushed, (from, notice) => to.flushes.onFlushed(from, notice));
   }
 
   /** Decodes the frequent messages in place, and handles them in groups, so that the store can prefetch their keys. */
-  #onBatchedWrites(from: Peer, batch: Buffer): void {
+  #onBatchedWrites(from: Peer, input: ByteReader, batch: Buffer): void {
     const { context, coordinator } = this.#receivers;
-    const input = readerOf(batch, 1);
     const relayed: Buffer[] = [];
-    let group: Grouped[] = [];
-    let keyCount = 0;
+    let group = new Group();
     let end = 1;
     for (const length of decodeBatchedWrites(input)) {
       const start = end + PART_LENGTH_BYTES;
@@ -223,15 +192,12 @@ export class MessageRouter {
       else if (type === MessageType.relay) relayed.push(batch.subarray(start, end));
       else {
         const message = this.#decodeGrouped(type, input);
-        const keys = message === undefined ? 0 : keyCountOf(message);
-        if (message === undefined || keyCount + keys > MAX_EXPECTED) {
+        if (message === undefined || !group.hasRoomFor(message)) {
           this.#receiveGroup(from, group);
-          group = [];
-          keyCount = 0;
+          group = new Group();
         }
         if (message === undefined) this.receive(from, batch.subarray(start, end));
-        else group.push(message);
-        keyCount += keys;
+        else group.add(message);
       }
     }
     this.#receiveGroup(from, group);
@@ -253,20 +219,12 @@ export class MessageRouter {
     return write !== undefined && write.epoch <= epoch ? write : undefined;
   }
 
-  /**
-   * Handles the messages in order, so a client gets its reply only when the records that precede it are stored here.
-   * Their keys are usually all of one keyspace.
-   */
-  #receiveGroup(from: Peer, group: readonly Grouped[]): void {
+  /** Handles the messages in order, so a client gets its reply only when the records that precede it are stored here. */
+  #receiveGroup(from: Peer, { messages, keys, db }: Group): void {
     const { context, forwarder, forwardServer, replica } = this.#receivers;
-    const targets: { readonly db: number; readonly key: Uint8Array }[] = [];
-    for (const each of group) {
-      if ('record' in each) targets.push(each);
-      else if ('operations' in each) for (const operation of each.operations) targets.push(operation);
-    }
-    const prefetcher = targets.length > 1 ? context.keyspaces.get(targets[0]!.db)?.store.prefetcher : undefined;
-    prefetcher?.lookAheadOfWrites(targets.map(({ key }) => key));
-    for (const each of group) {
+    const prefetcher = keys.length > 1 ? context.keyspaces.get(db)?.store.prefetcher : undefined;
+    prefetcher?.lookAheadOfWrites(keys);
+    for (const each of messages) {
       if ('record' in each) replica.onReplicate(from, each, prefetcher?.slotOf(each.key) ?? slotOf(each.key));
       else if ('operations' in each) forwardServer.onForward(from, each);
       else forwarder.onForwardReply(from, each);
@@ -276,6 +234,27 @@ export class MessageRouter {
 
 type Grouped = Replicate | Forward | ForwardReply;
 
-function keyCountOf(message: Grouped): number {
-  return 'record' in message ? 1 : 'operations' in message ? message.operations.length : 0;
+/** Consecutive messages whose keys are prefetched together. */
+class Group {
+  readonly messages: Grouped[] = [];
+  readonly keys: Uint8Array[] = [];
+  /** That of the last key. Usually all are of one keyspace. */
+  db = 0;
+
+  hasRoomFor(message: Grouped): boolean {
+    const keyCount = 'record' in message ? 1 : 'operations' in message ? message.operations.length : 0;
+    return this.keys.length + keyCount <= MAX_EXPECTED;
+  }
+
+  add(message: Grouped): this {
+    this.messages.push(message);
+    if ('record' in message) this.#addKey(message);
+    else if ('operations' in message) for (const operation of message.operations) this.#addKey(operation);
+    return this;
+  }
+
+  #addKey({ db, key }: { readonly db: number; readonly key: Uint8Array }): void {
+    this.db = db;
+    this.keys.push(key);
+  }
 }

@@ -126,16 +126,17 @@ export class BatchedWritesWriter {
   }
 }
 
-const BATCHED_TYPES: readonly number[] = [
-  MessageType.replicate,
-  MessageType.replicateDelta,
-  MessageType.replicated,
+export const FORWARD_TYPES: readonly number[] = [
   MessageType.forward,
   MessageType.forwardReply,
-  MessageType.relay,
   MessageType.sessionForward,
   MessageType.sessionForwardReply,
 ];
+
+/** By message type: 1 if a batch may contain it. */
+const IS_BATCHED = new Uint8Array(256);
+const { replicate, replicateDelta, replicated, relay } = MessageType;
+for (const type of [replicate, replicateDelta, replicated, relay, ...FORWARD_TYPES]) IS_BATCHED[type] = 1;
 
 /** The prefix of each message in a batch. */
 export const PART_LENGTH_BYTES = 4;
@@ -145,7 +146,7 @@ export function decodeBatchedWrites(input: ByteReader): readonly number[] {
   const lengths: number[] = [];
   do {
     const length = input.u32();
-    if (length === 0 || !BATCHED_TYPES.includes(input.u8()))
+    if (length === 0 || IS_BATCHED[input.u8()] === 0)
       throw new MalformedMessageError('Cannot read a write batch: it contains another message type');
     input.discard(length - 1);
     lengths.push(length);
