@@ -23,3 +23,10 @@ export function copyBytes(from: Uint8Array, start: number, to: Uint8Array, at: n
   else if (length > SHORT_PART) Buffer.prototype.copy.call(from, to, at, start, start + length);
   else for (let i = 0; i < length; i++) to[at + i] = from[start + i]!;
 }
+
+/** A copy of `bytes[start, end)` in Node's pool. Unlike `Buffer.from`, it needs no view of them. */
+export function copyOfRange(bytes: Uint8Array, start: number, end: number): Buffer {
+  const copy = Buffer.allocUnsafe(end - start);
+  copyBytes(bytes, start, copy, 0, end - start);
+  return copy;
+}

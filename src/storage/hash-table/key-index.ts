@@ -131,6 +131,8 @@ export class KeyIndex {
       tables[i] = cell === NO_CELL || cell === FAR_CELL ? 0 : words[cell + 1]!;
     }
     for (let i = 0; i < count; i++) if (tables[i] !== 0) sum ^= this.#records.load(tables[i]!);
+    if (this.#records.hasCounters)
+      for (let i = 0; i < count; i++) if (tables[i] !== 0) sum ^= this.#records.loadCounter(tables[i]!);
     this.#expected = 0;
     this.loaded = sum;
   }

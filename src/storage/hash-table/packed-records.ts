@@ -2,7 +2,7 @@ import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { type Dot, EMPTY_VECTOR, type VersionVector } from '../../cluster/clocks/vector-clock.ts';
 import { assert } from '../../lib/assert.ts';
-import { copyBytes } from '../../lib/byte-range.ts';
+import { copyBytes, copyOfRange } from '../../lib/byte-range.ts';
 import { isFieldKey, isFieldMapKey } from '../../lib/field-key.ts';
 import { isReused, stable } from '../../lib/own-bytes.ts';
 import { type BlobRef, Blobs } from '../allocator/blobs.ts';
@@ -48,8 +48,6 @@ export type RecordReader = Omit<
   'add' | 'replace' | 'reuse' | 'replaceValue' | 'remove' | 'relocateBlobs' | 'blobs' | 'clear' | 'countHit'
 >;
 
-/** Up to this many bytes a loop is faster than creating a view and copying that. */
-const SHORT_KEY = 64;
 const LENGTH_BITS = 16;
 const LENGTH_MASK = 0xffff;
 
@@ -384,6 +382,11 @@ export class PackedRecords {
     return words[at]! ^ words[Math.min(at + 16, last)]! ^ words[Math.min(at + 31, last)]!;
   }
 
+  /** Prefetches the counter of a record that has been loaded. */
+  loadCounter(ref: RecordRef): number {
+    return this.#blobLength(ref, COUNTER_BLOB);
+  }
+
   keyEquals(ref: RecordRef, key: Uint8Array): boolean {
     const page = this.#slab.pageOf(ref);
     const at = page.wordOffset(ref);
@@ -401,14 +404,9 @@ export class PackedRecords {
   /** A copy of the key. */
   keyOf(ref: RecordRef): Buffer {
     const shape = this.#shapeOf(ref);
+    if (this.#hasLargeKey(ref, shape)) return Buffer.from(this.keyView(ref));
     const page = this.#slab.pageOf(ref);
-    const { bytes, words } = page;
-    const length = words[page.wordOffset(ref)]! & LENGTH_MASK;
-    if (length > SHORT_KEY || this.#hasLargeKey(ref, shape)) return Buffer.from(this.keyView(ref));
-    const key = Buffer.allocUnsafe(length);
-    const start = page.byteOffset(ref) + prefixBytes(shape);
-    for (let i = 0; i < length; i++) key[i] = bytes[start + i]!;
-    return key;
+    return copyOfRange(page.bytes, page.byteOffset(ref) + prefixBytes(shape), this.#valueStart(ref, page));
   }
 
   /** A view of the key, valid until the store changes. */
@@ -467,8 +465,11 @@ export class PackedRecords {
   /** A value that the caller may keep: a copy, or the immutable large Buffer. Undefined for a tombstone. */
   valueOf(ref: RecordRef): Uint8Array | undefined {
     if (!this.hasValue(ref)) return undefined;
-    const view = this.valueView(ref);
-    return view.length > MAX_INLINE_VALUE ? stable(view) : Buffer.from(view);
+    const large = this.#largeValue(ref);
+    if (large !== undefined) return stable(large);
+    const page = this.#slab.pageOf(ref);
+    const start = this.#valueStart(ref, page);
+    return copyOfRange(page.bytes, start, start + this.valueLength(ref));
   }
 
   #shapeOf(ref: RecordRef): number {

@@ -1,3 +1,4 @@
+import { copyOfRange } from '../../lib/byte-range.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { ValueSink, ValueType } from '../records/value-type.ts';
 import { isCollection, type LiveValue } from './outcome.ts';
@@ -54,7 +55,7 @@ export function bytesOf(found: LiveValue): Uint8Array {
       value = bytes;
     },
     bulkRange: (source, start, end) => {
-      value = Buffer.from(source.subarray(start, end));
+      value = copyOfRange(source, start, end);
     },
   });
   return value;

@@ -1,6 +1,12 @@
 import { assert } from '../../lib/assert.ts';
 import { isInfinite, parseUnits, textOfUnits } from '../../protocol/redis/decimals.ts';
-import { MAX_INT64, MAX_INTEGER_BYTES, MIN_INT64, parseExactInt64 } from '../../protocol/resp/int64.ts';
+import {
+  MAX_INT64,
+  MAX_INTEGER_BYTES,
+  MIN_INT64,
+  parseExactInt64,
+  parseShortInteger,
+} from '../../protocol/resp/int64.ts';
 import { latin1Of, MAX_NUMBER_BYTES, MAX_TOTALS } from '../records/counter-crdt.ts';
 import type { LiveValue, Outcome } from './outcome.ts';
 
@@ -15,6 +21,8 @@ export interface Increment {
   readonly readAtMs?: number;
 }
 
+/** As for `parseShortInteger`: the sum of two is exact as a double. */
+const SHORT_INTEGER = /^-?[1-9]\d{0,14}$/;
 const NO_NUMBER = new Uint8Array(0);
 /** The limit for a decimal sum: 10^308, in units of 10^−17. */
 export const MAX_UNITS = 10n ** 325n;
@@ -40,6 +48,8 @@ export function sumOf(before: LiveValue | undefined, increment: Increment): Sum 
 
 /** Like `sumOf`, for a raw value. */
 export function sumWith(value: Uint8Array | undefined, { amount, isInteger }: Increment): Sum {
+  const short = value === undefined ? 0 : parseShortInteger(value);
+  if (short !== undefined && SHORT_INTEGER.test(amount)) return { sum: String(short + Number(amount)) };
   const isNumber = value === undefined || value.length <= (isInteger ? MAX_INTEGER_BYTES : MAX_NUMBER_BYTES);
   const text = value === undefined ? '0' : isNumber ? latin1Of(value) : '';
   return isInteger ? sumOfIntegers(text, amount) : sumOfDecimals(text, amount);

@@ -46,7 +46,8 @@ export class CounterCodec {
         (expired === undefined ? 0 : EXPIRED) |
         (sketches === undefined ? 0 : SKETCHES),
     );
-    for (const dot of [base, expired]) if (dot !== undefined) this.#dots.writeDot(out, dot.actor, dot.stamp);
+    if (base !== undefined) this.#dots.writeDot(out, base.actor, base.stamp);
+    if (expired !== undefined) this.#dots.writeDot(out, expired.actor, expired.stamp);
     if (baseValue !== undefined) {
       out.u16(baseValue.length);
       out.raw(baseValue);
@@ -112,7 +113,8 @@ export class CounterCodec {
     for (let left = count; left > 0; left--) {
       const { actor, stamp } = this.#dots.readDot(input);
       const [since, sum] = [this.#dots.readStamp(input), readSum(input)];
-      totals.push({ actor, since, sum, stamp, replacedStamp: this.#dots.readStamp(input), replaced: readSum(input) });
+      const replacedStamp = this.#dots.readStamp(input);
+      totals.push({ actor, since, sum, stamp, replaced: readSum(input), replacedStamp });
     }
     return totals;
   }
@@ -127,22 +129,26 @@ function lengthOf(input: ByteReader): number {
   return length;
 }
 
+/** A sum on its way from or to a `bigint`, aligned to the end. Each operation on a `bigint` allocates, so it takes 64 bits. */
+const SUM = new Uint8Array(256);
+const SUM_WORDS = new DataView(SUM.buffer);
+
 function writeSum(out: ByteWriter, sum: bigint): void {
   let code = sum < 0n ? -2n * sum + 1n : 2n * sum;
-  const words: number[] = [];
-  for (; code > 0xffff_ffffn; code >>= 32n) words.push(Number(code & 0xffff_ffffn));
-  const head = Number(code);
-  const headBytes = 4 - (Math.clz32(head | 1) >> 3);
-  out.u8(headBytes + 4 * words.length);
-  for (let byte = headBytes - 1; byte >= 0; byte--) out.u8((head >>> (8 * byte)) & 0xff);
-  while (words.length > 0) out.u32(words.pop()!);
+  let at = SUM.length - 8;
+  for (; code > 0xffff_ffff_ffff_ffffn; code >>= 64n, at -= 8) SUM_WORDS.setBigUint64(at, code);
+  SUM_WORDS.setBigUint64(at, code);
+  while (SUM[at] === 0 && at < SUM.length - 1) at++;
+  out.u8(SUM.length - at);
+  out.raw(SUM, at);
 }
 
 function readSum(input: ByteReader): bigint {
-  let left = input.u8();
-  let head = 0;
-  for (; left % 4 !== 0; left--) head = (head << 8) | input.u8();
-  let code = BigInt(head);
-  for (; left > 0; left -= 4) code = (code << 32n) | BigInt(input.u32());
-  return (code & 1n) === 0n ? code >> 1n : -(code >> 1n);
+  const length = input.u8();
+  let at = (SUM.length - Math.max(1, length)) & ~7;
+  SUM_WORDS.setBigUint64(at, 0n);
+  input.copy(length, SUM, SUM.length - length);
+  let code = SUM_WORDS.getBigUint64(at);
+  for (at += 8; at < SUM.length; at += 8) code = (code << 64n) | SUM_WORDS.getBigUint64(at);
+  return (SUM[SUM.length - 1]! & 1) === 0 ? code >> 1n : -(code >> 1n);
 }

@@ -140,7 +140,10 @@ export function addUnits(
   const held = totals.find(total => total.actor === actor);
   const first = { actor, since: stamp, sum: units, stamp, replaced: 0n, replacedStamp: NO_STAMP };
   if (held === undefined) return joinTotals(actors, totals, [first]);
-  return totals.map(total => (total === held ? { ...held, sum: held.sum + units, stamp } : total));
+  const { since, sum, replaced, replacedStamp } = held;
+  return totals.map(total =>
+    total === held ? { actor, since, sum: sum + units, stamp, replaced, replacedStamp } : total,
+  );
 }
 
 /**
@@ -161,18 +164,19 @@ const MARK_WORDS = new Uint32Array(2);
 
 /** Computes `Counter.mark` (53 bits). */
 export function markOf(actors: Actors, { base, isOnValue, totals, sketches }: Omit<Counter, 'mark'>): number {
-  const pending = totals.filter(isPending);
   // A field was set while another node deleted later increments of it. The record's dot then does not identify its
   // value.
   const isBaseEarlier = isOnValue && base !== undefined && totals.some(({ stamp }) => stamp >= base.stamp);
   const oldest = sketches?.live[0]?.since;
-  if (pending.length === 0 && !isBaseEarlier && oldest === undefined) return 0;
-  const words = MARK_WORDS.fill(0);
+  if (!totals.some(isPending) && !isBaseEarlier && oldest === undefined) return 0;
+  const words = MARK_WORDS;
+  words[0] = words[1] = 0;
   const add = ({ actor, stamp }: Dot, tag: number): void => toggleInto(words, 0, 0, stamp, actors.wordOf(actor) ^ tag);
   if (base !== undefined && isOnValue) add(base, BASE_TAG);
-  for (const { actor, stamp, replacedStamp } of pending) {
-    add({ actor, stamp }, SUM_TAG);
-    if (replacedStamp !== NO_STAMP) add({ actor, stamp: replacedStamp }, REPLACED_TAG);
+  for (const total of totals) {
+    if (!isPending(total)) continue;
+    add(total, SUM_TAG);
+    if (total.replacedStamp !== NO_STAMP) add({ actor: total.actor, stamp: total.replacedStamp }, REPLACED_TAG);
   }
   if (oldest !== undefined) {
     for (const { since, checksum } of sketches!.live) add(since, checksum);

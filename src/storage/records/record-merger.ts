@@ -1,5 +1,6 @@
 import type { ActorIndex, Actors } from '../../cluster/clocks/actors.ts';
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { PackedRecords, RecordRef } from '../hash-table/packed-records.ts';
 import { extraBytesOf } from './hyperloglog-crdt.ts';
 import {
@@ -97,12 +98,13 @@ export class RecordMerger {
 
   /** `merge` for a key with a counter. An increment is never `behind`, because it counts on top of any value. */
   #mergeCounter(ref: RecordRef, incoming: StoredRecord): MergeOutcome {
-    const held = this.#records.read(ref);
-    if (isIncrementOf(incoming, held)) {
-      this.draft.vector.addAll(held.vector);
+    const version = this.#records.read(ref, NO_BYTES);
+    if (isIncrementOf(incoming, version)) {
+      this.draft.vector.addAll(version.vector);
       this.draft.vector.bound(this.#actors, incoming.dot.actor);
       return this.succeeded();
     }
+    const held = this.#records.read(ref);
     const [heldBase, base] = [baseOf(held), baseOf(incoming)];
     const order = compareBases(this.#actors, heldBase, base);
     const [later, earlier] = order > 0 ? [held, base.base] : [incoming, heldBase.base];

@@ -17,10 +17,11 @@ export class EarlierTotals {
 
   /** Call this before the store merges a record from a peer. */
   willMerge(store: RecordStore, slot: number, hash: number, key: Uint8Array, incoming: StoredRecord): void {
-    const ref = store.records.hasCounters ? store.find(slot, hash, key) : NO_RECORD;
-    const held = ref === NO_RECORD ? undefined : store.records.counterOf(ref);
     const base = incoming.counter === undefined ? incoming.dot : incoming.counter.base;
-    if (held === undefined || base === undefined) return;
+    if (base === undefined || !store.records.hasCounters) return;
+    const ref = store.find(slot, hash, key);
+    const held = ref === NO_RECORD ? undefined : store.records.counterOf(ref);
+    if (held === undefined) return;
     if (held.base !== undefined && compareDots(store.actors, held.base, base) >= 0) return;
     this.#totals.set(idOf(base), held.totals);
     if (this.#totals.size > MAX_ENTRIES) this.#totals.delete(this.#totals.keys().next().value!);
