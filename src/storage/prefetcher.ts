@@ -15,6 +15,8 @@ export class Prefetcher {
   readonly #hashes = new Uint32Array(MAX_EXPECTED);
   /** Unused. It keeps the compiler from optimizing away reads. */
   loaded = 0;
+  /** Reads what the store's owner keeps by slot, so that `lookAhead` prefetches that too. */
+  touchSlot: (slot: number) => number = () => 0;
 
   constructor(hasher: KeyHasher, index: KeyIndex, accounts: AccountsReader, digests: SlotDigests | undefined) {
     this.#accounts = accounts;
@@ -59,7 +61,7 @@ export class Prefetcher {
     let sum = 0;
     for (let i = 0; i < count; i++) {
       const slot = this.#slots[i]!;
-      sum ^= this.#index.touch(slot);
+      sum ^= this.#index.touch(slot) ^ this.touchSlot(slot);
       if (areWritten) sum ^= this.#accounts.keysIn(slot) ^ (this.#digests?.lowWordOf(slot) ?? 0);
     }
     this.loaded = sum;

@@ -183,6 +183,8 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     for (const keyspace of keyspaces) {
       keyspace.evictor = this.#makeEvictor(keyspace);
       keyspace.transactions = new Transactions(keyspace, host);
+      keyspace.store.prefetcher.touchSlot = slot =>
+        keyspace.placement.isWrittenHere(slot) ? keyspace.placement.writersOf(slot).length : 0;
     }
     this.databases = new Map(keyspaces.map(keyspace => [keyspace.db, new LeaderlessDatabase(keyspace, this)]));
   }

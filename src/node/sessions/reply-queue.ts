@@ -16,7 +16,7 @@ export interface Call {
   readonly args: readonly Buffer[];
   readonly latency: CommandLatency;
   /** When it completed, if its reply then waited for the rest of its run. Monotonic. */
-  completedMs?: number;
+  completedMs?: number | undefined;
 }
 
 /** Measures the latency of deferred replies. */
@@ -156,7 +156,7 @@ export class ReplyQueue {
    */
   defer(isTimed = true, bytes = totalLength(this.#timer.args), argumentCount = this.#timer.args.length): PendingReply {
     const timer = this.#timer;
-    const calls = timer.latency === undefined ? [] : [{ args: timer.args, latency: timer.latency }];
+    const calls = timer.latency === undefined ? [] : [{ args: timer.args, latency: timer.latency, completedMs: undefined }];
     const pending = new PendingReply(this, this.protocol, this.suppressed > 0, calls);
     if (isTimed) pending.sinceMs = timer.environment.clock.monotonicMs();
     this.deferral = isTimed ? 'timed' : 'untimed';
@@ -173,7 +173,7 @@ export class ReplyQueue {
   deferWith(pending: PendingReply): boolean {
     const { args, latency } = this.#timer;
     if (pending.protocol !== this.protocol) return false;
-    if (!this.extend(pending, { args, latency: latency! }, Number.POSITIVE_INFINITY)) return false;
+    if (!this.extend(pending, { args, latency: latency!, completedMs: undefined }, Number.POSITIVE_INFINITY)) return false;
     this.deferral = 'timed';
     return true;
   }

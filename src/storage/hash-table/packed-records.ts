@@ -91,12 +91,11 @@ export class PackedRecords {
   }
 
   /**
-   * Gives a record a later value of the same actor, in place, if neither has an expiry or a counter. Counts as a hit.
+   * Gives a record a later value of the same actor, in place, if it has no expiry and no counter. Counts as a hit.
    *
    * @returns the former timestamp; `NO_STAMP`, without a change, for any other write, or if it needs another block.
    */
-  replaceValue(ref: RecordRef, { value, stamp, actor, expires, counter, vector }: RecordDraft): Stamp {
-    if (value === undefined || expires || counter !== undefined || vector.size > 0) return NO_STAMP;
+  replaceValue(ref: RecordRef, value: Uint8Array, stamp: Stamp, actor: ActorIndex): Stamp {
     const page = this.#slab.pageOf(ref);
     const { words, doubles } = page;
     const at = page.wordOffset(ref);

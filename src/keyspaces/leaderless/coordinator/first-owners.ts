@@ -70,6 +70,8 @@ export class FirstOwners {
   /** With the other members of this region. */
   readonly #handovers = new Map<Peer, Handover>();
   #isWilling = false;
+  /** Whether all peers had confirmed this node's term at the last tick, and no claim has been sent since. */
+  #isConfirmed = false;
   #shutdown: { step: Shutdown; readonly backlog: Backlog } | undefined;
   #pauseMs = 0;
   /** Monotonic. */
@@ -92,8 +94,10 @@ export class FirstOwners {
 
   firstOwnerOf({ placement }: Keyspace, slot: number): Route {
     for (const owner of placement.localReplicasOf(slot)) {
-      if (owner.isSelf && this.isWilling)
-        return this.#shutdown?.step === 'draining' || placement.writersOf(slot).some(this.awaits) ? 'wait' : owner;
+      if (owner.isSelf && this.isWilling) {
+        const isAwaiting = !this.#isConfirmed && placement.writersOf(slot).some(this.awaits);
+        return isAwaiting || this.#shutdown?.step === 'draining' ? 'wait' : owner;
+      }
       const handover = this.#handovers.get(owner);
       // A write that is sent to a peer that turns out to be frozen cannot be sent to another.
       if (handover?.isHonoured)
@@ -238,6 +242,7 @@ export class FirstOwners {
       if (handover.isOpen && peer.linked && nowMs - handover.sentMs >= limits.resendAfterMs)
         this.#sendClaim(peer, handover);
     }
+    this.#isConfirmed = this.#handovers.values().every(({ isConfirmed }) => isConfirmed);
   }
 
   #checkSilence(peer: Peer, handover: Handover, passedMs: number): void {
@@ -304,6 +309,7 @@ export class FirstOwners {
 
   #sendClaim(to: Peer, handover: Handover): void {
     const { clock, codec, epoch, sendOrdered } = this.#context;
+    this.#isConfirmed = false;
     handover.sentMs = clock.monotonicMs();
     sendOrdered(to, codec.encode(Claim, handover.claim(epoch, this.#isWilling, this.#pauseMs)));
   }
