@@ -2,7 +2,7 @@ import type { Peer } from '../../cluster/peers/peer.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { MAX_EXPECTED } from '../../storage/record-store.ts';
-import { decodeBatchedWrites, FORWARD_TYPES, PART_LENGTH_BYTES } from '../wire/batch-messages.ts';
+import { decodeBatchedWrites, FORWARD_TYPES, PART_LENGTH_BYTES, readStored } from '../wire/batch-messages.ts';
 import { Claim, Heartbeat } from '../wire/claim-messages.ts';
 import { CompareFields, DifferingFields } from '../wire/field-messages.ts';
 import type { Forward, ForwardReply } from '../wire/forward-messages.ts';
@@ -130,8 +130,12 @@ export class MessageRouter {
       if (!replica.onRead(from, read, slotOf(read.key))) futureEpoch.keep(from, message);
     };
     handlers[MessageType.replicated] = (from, input) => writes.onReplicated(from, messages.decodeReplicated(input));
+    handlers[MessageType.stored] = (from, input) => {
+      while (input.remaining > 0) writes.onReplicated(from, readStored(input));
+    };
     handlers[MessageType.readReply] = (from, input) => reads.onReadReply(from, messages.decodeReadReply(input));
-    handlers[MessageType.batchedWrites] = (from, input, batch) => this.#onBatchedWrites(from, input, batch);
+    handlers[MessageType.batchedWrites] = (from, input, batch) =>
+      replica.acknowledgeTogether(from, () => this.#onBatchedWrites(from, input, batch));
     handlers[MessageType.batchedRead] = (from, input) => replica.onBatchedRead(from, batchMessages.decodeRead(input));
     handlers[MessageType.batchedReadReply] = (from, input) =>
       reads.batched.onReply(from, batchMessages.decodeReadReply(input));
@@ -178,7 +182,6 @@ export class MessageRouter {
 
   /** Decodes the frequent messages in place, and handles them in groups, so that the store can prefetch their keys. */
   #onBatchedWrites(from: Peer, input: ByteReader, batch: Buffer): void {
-    const { context, coordinator } = this.#receivers;
     const relayed: Buffer[] = [];
     let group = new Group();
     let end = 1;
@@ -187,8 +190,7 @@ export class MessageRouter {
       end = start + length;
       input.open(batch, start, end);
       const type = input.u8();
-      if (type === MessageType.replicated)
-        coordinator.writes.onReplicated(from, context.messages.decodeReplicated(input));
+      if (type === MessageType.replicated || type === MessageType.stored) this.#handlers[type]!(from, input, batch);
       else if (type === MessageType.relay) relayed.push(batch.subarray(start, end));
       else {
         const message = this.#decodeGrouped(type, input);
@@ -203,7 +205,7 @@ export class MessageRouter {
     this.#receiveGroup(from, group);
     // They may be the records of a transaction.
     if (relayed.length > 0)
-      context.sendTogether(() => {
+      this.#receivers.context.sendTogether(() => {
         for (const part of relayed) this.receive(from, part);
       });
   }

@@ -1,10 +1,12 @@
+import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import type { Digest } from '../../storage/merkle/contribution.ts';
 import type { KnownVersion } from '../../storage/records/versions.ts';
-import { readNatural } from './checked-reads.ts';
+import { readNatural, readStamp } from './checked-reads.ts';
 import { type Encoded, endMessage, MessageType } from './message-type.ts';
 import type { RecordCodec } from './record-codec.ts';
+import type { Replicated } from './replica-messages.ts';
 
 /** The version of a string, or the digest of the fields of a key that has no record of its own. */
 export type ReadVersion =
@@ -101,29 +103,45 @@ export class BatchMessages {
   }
 }
 
-/** Builds a batch of writes and acknowledgements, each length-prefixed, in its own buffer. */
-export class BatchedWritesWriter {
+/** Builds a message of parts in its own buffer, because other messages are encoded meanwhile. */
+export class BatchWriter {
+  readonly #type: number;
   readonly #out = new ByteWriter(512);
   #isEmpty = true;
+
+  constructor(type: number) {
+    this.#type = type;
+  }
 
   get byteLength(): number {
     return this.#isEmpty ? 0 : this.#out.length;
   }
 
-  add(message: Uint8Array): void {
+  /** The writer for the next part. */
+  next(): ByteWriter {
     if (this.#isEmpty) {
       this.#out.reset();
-      this.#out.u8(MessageType.batchedWrites);
+      this.#out.u8(this.#type);
       this.#isEmpty = false;
     }
-    this.#out.bytes(message);
+    return this.#out;
   }
 
-  /** The message, which is valid until `add` begins the next one. */
+  /** The message, which is valid until `next` begins another. */
   take(): Encoded {
     this.#isEmpty = true;
     return endMessage(this.#out);
   }
+}
+
+/** Writes a part of `stored`, which stands for a `Replicated` with that status and nothing unobserved. */
+export function writeStored(out: ByteWriter, id: number, stamp: Stamp): void {
+  out.natural(id);
+  out.natural(stamp);
+}
+
+export function readStored(input: ByteReader): Replicated {
+  return { id: readNatural(input, 'an operation number'), status: 'stored', stamp: readStamp(input) };
 }
 
 export const FORWARD_TYPES: readonly number[] = [
@@ -135,8 +153,8 @@ export const FORWARD_TYPES: readonly number[] = [
 
 /** By message type: 1 if a batch may contain it. */
 const IS_BATCHED = new Uint8Array(256);
-const { replicate, replicateDelta, replicated, relay } = MessageType;
-for (const type of [replicate, replicateDelta, replicated, relay, ...FORWARD_TYPES]) IS_BATCHED[type] = 1;
+const { replicate, replicateDelta, replicated, stored, relay } = MessageType;
+for (const type of [replicate, replicateDelta, replicated, stored, relay, ...FORWARD_TYPES]) IS_BATCHED[type] = 1;
 
 /** The prefix of each message in a batch. */
 export const PART_LENGTH_BYTES = 4;

@@ -54,6 +54,7 @@ export const MessageType = {
   receivers: 54,
   censusQuery: 55,
   census: 56,
+  stored: 59,
 } as const;
 
 /** An encoded message. `head` is scratch memory, valid until the next message is encoded. */

@@ -156,7 +156,8 @@ export class ReplyQueue {
    */
   defer(isTimed = true, bytes = totalLength(this.#timer.args), argumentCount = this.#timer.args.length): PendingReply {
     const timer = this.#timer;
-    const calls = timer.latency === undefined ? [] : [{ args: timer.args, latency: timer.latency, completedMs: undefined }];
+    const calls =
+      timer.latency === undefined ? [] : [{ args: timer.args, latency: timer.latency, completedMs: undefined }];
     const pending = new PendingReply(this, this.protocol, this.suppressed > 0, calls);
     if (isTimed) pending.sinceMs = timer.environment.clock.monotonicMs();
     this.deferral = isTimed ? 'timed' : 'untimed';
@@ -173,7 +174,8 @@ export class ReplyQueue {
   deferWith(pending: PendingReply): boolean {
     const { args, latency } = this.#timer;
     if (pending.protocol !== this.protocol) return false;
-    if (!this.extend(pending, { args, latency: latency!, completedMs: undefined }, Number.POSITIVE_INFINITY)) return false;
+    if (!this.extend(pending, { args, latency: latency!, completedMs: undefined }, Number.POSITIVE_INFINITY))
+      return false;
     this.deferral = 'timed';
     return true;
   }

@@ -91,6 +91,7 @@ export const SINCE = {
   diskLimits: 8, // An entry carries the limits of its `DiskQuota`.
   entrySeeds: 8, // Each request has its own random numbers, which also seed `math.random`.
   requestDeadlines: 8, // A request can have a Unix time after which it does not run.
+  batchedAcks: 8, // A replica acknowledges the records of a batch in one message.
   deltas: 8, // A coordinator replicates only the changed ranges of a large string.
   announcedPauses: 8, // A first owner tells the others for how long a transaction may keep it silent.
 } as const satisfies Record<string, LogVersion>;

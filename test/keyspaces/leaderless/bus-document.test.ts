@@ -4,7 +4,12 @@ import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { transactionOf } from '../../../src/commands/core/key-operation.ts';
 import { Census } from '../../../src/commands/pubsub/census.ts';
 import { nameOf } from '../../../src/keyspaces/crdt/field-names.ts';
-import { BatchedReadWriter, BatchedWritesWriter, BatchMessages } from '../../../src/keyspaces/wire/batch-messages.ts';
+import {
+  BatchedReadWriter,
+  BatchMessages,
+  BatchWriter,
+  writeStored,
+} from '../../../src/keyspaces/wire/batch-messages.ts';
 import { Claim, Heartbeat } from '../../../src/keyspaces/wire/claim-messages.ts';
 import { CompareFields, DifferingFields } from '../../../src/keyspaces/wire/field-messages.ts';
 import { ForwardMessages } from '../../../src/keyspaces/wire/forward-messages.ts';
@@ -19,7 +24,7 @@ import {
   ListKeys,
 } from '../../../src/keyspaces/wire/key-messages.ts';
 import { LayoutCodec } from '../../../src/keyspaces/wire/layout.ts';
-import type { Encoded } from '../../../src/keyspaces/wire/message-type.ts';
+import { type Encoded, MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { PubSubMessages } from '../../../src/keyspaces/wire/pubsub-messages.ts';
 import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
 import {
@@ -109,8 +114,13 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
     return writer.end();
   },
   'batched writes': () => {
-    const writer = new BatchedWritesWriter();
-    writer.add(replica.encodeReplicated({ id: 7, status: 'stored', stamp: 4096 }).head);
+    const writer = new BatchWriter(MessageType.batchedWrites);
+    writer.next().bytes(replica.encodeReplicated({ id: 7, status: 'stored', stamp: 4096 }).head);
+    return writer.take();
+  },
+  stored: () => {
+    const writer = new BatchWriter(MessageType.stored);
+    for (const id of [7, 8]) writeStored(writer.next(), id, 4096);
     return writer.take();
   },
   'batched reply': () => joined.encodeReadReply({ id: 7, others: [2] }),

@@ -5,8 +5,10 @@ import { MAX_STAMP } from '../../../src/cluster/clocks/hybrid-clock.ts';
 import { ANY_LENGTH, type KeyOperation, transactionOf } from '../../../src/commands/core/key-operation.ts';
 import {
   BatchedReadWriter,
-  BatchedWritesWriter,
+  BatchWriter,
   decodeBatchedWrites,
+  readStored,
+  writeStored,
 } from '../../../src/keyspaces/wire/batch-messages.ts';
 import { CompareFields, DifferingFields } from '../../../src/keyspaces/wire/field-messages.ts';
 import {
@@ -20,6 +22,7 @@ import {
   ListKeys,
 } from '../../../src/keyspaces/wire/key-messages.ts';
 import { ROOT_BLOCK } from '../../../src/keyspaces/wire/merkle-tree.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
 import {
   FallbackRequest,
@@ -62,6 +65,7 @@ const DECODERS: readonly (readonly [string, Decode])[] = [
   ['batched read', input => joined.into.decodeRead(input)],
   ['batched reply', input => joined.into.decodeReadReply(input)],
   ['batched writes', decodeBatchedWrites],
+  ['stored', readStored],
   ['forward', input => forward.into.decodeForward(input)],
   ['forward reply', input => forward.into.decodeReply(input)],
   ['sync open', input => layouts.into.decode(SyncOpen, input)],
@@ -147,8 +151,13 @@ const samples = (): readonly Buffer[] => {
     },
     () => joined.out.encodeReadReply({ id: 1, others: [3] }),
     () => {
-      const writer = new BatchedWritesWriter();
-      writer.add(replica.out.encodeReplicate(1, 1, 1, KEY, RECORD).head);
+      const writer = new BatchWriter(MessageType.batchedWrites);
+      writer.next().bytes(replica.out.encodeReplicate(1, 1, 1, KEY, RECORD).head);
+      return writer.take();
+    },
+    () => {
+      const writer = new BatchWriter(MessageType.stored);
+      writeStored(writer.next(), 1, 4096);
       return writer.take();
     },
     () => forward.out.encodeForward({ id: 1, actor: 0, epoch: 1, operations: [set] }),

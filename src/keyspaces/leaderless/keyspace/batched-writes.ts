@@ -1,7 +1,7 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { EngineHost } from '../../engine-host.ts';
-import { BatchedWritesWriter } from '../../wire/batch-messages.ts';
-import { type Encoded, LONG_MESSAGE_BYTES } from '../../wire/message-type.ts';
+import { BatchWriter } from '../../wire/batch-messages.ts';
+import { type Encoded, LONG_MESSAGE_BYTES, MessageType } from '../../wire/message-type.ts';
 
 /** The approximate size limit of a batch. It keeps the message short enough to overtake large values. */
 const MAX_BYTES = 16_384;
@@ -15,7 +15,7 @@ interface Link {
   /** How many messages have gone into the long lane, and how many of them are known to have left it. */
   longSent: number;
   longGone: number;
-  writer: BatchedWritesWriter;
+  writer: BatchWriter;
   /** Whether the link has accepted a write in this event-loop iteration, and rejected nothing since. */
   isOpen: boolean;
   /** Whether the batch must not overtake a long message. */
@@ -47,13 +47,13 @@ export class BatchedWrites {
     const { head, body } = message;
     if (this.#group !== undefined) {
       if (!to.linked) return false;
-      link.writer.add(body === undefined ? head : Buffer.concat([head, body]));
+      link.writer.next().bytes(body === undefined ? head : Buffer.concat([head, body]));
       link.isOrdered ||= isOrdered;
       this.#group.add(to);
       return true;
     }
     if (link.isOpen && !isOrdered && body === undefined && head.length <= MAX_PART_BYTES) {
-      link.writer.add(head);
+      link.writer.next().bytes(head);
       if (link.writer.byteLength >= MAX_BYTES) this.flush(to);
       return true;
     }
@@ -80,7 +80,7 @@ export class BatchedWrites {
       const link = this.#links.get(peer)!;
       const isLong = link.writer.byteLength >= MAX_BYTES;
       if (isLong || link.isOrdered || !link.isOpen) this.flush(peer);
-      if (isLong) link.writer = new BatchedWritesWriter();
+      if (isLong) link.writer = new BatchWriter(MessageType.batchedWrites);
     }
   }
 
@@ -122,7 +122,8 @@ export class BatchedWrites {
   }
 
   #addLink(peer: Peer): Link {
-    const link = { writer: new BatchedWritesWriter(), isOpen: false, isOrdered: false, longSent: 0, longGone: 0 };
+    const writer = new BatchWriter(MessageType.batchedWrites);
+    const link = { writer, isOpen: false, isOrdered: false, longSent: 0, longGone: 0 };
     this.#links.set(peer, link);
     return link;
   }

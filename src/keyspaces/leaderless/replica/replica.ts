@@ -1,5 +1,6 @@
 import { EMPTY_VECTOR } from '../../../cluster/clocks/vector-clock.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import { MAX_EXPECTED, type MergeOutcome, NO_RECORD } from '../../../storage/record-store.ts';
 import { isSameDot, NEVER, type StoredRecord } from '../../../storage/records/record.ts';
@@ -13,7 +14,8 @@ import {
   storedVersionOf,
 } from '../../../storage/records/versions.ts';
 import { isSameDigest } from '../../crdt/field-buckets.ts';
-import type { BatchedRead, ReadVersion } from '../../wire/batch-messages.ts';
+import { type BatchedRead, BatchWriter, type ReadVersion, writeStored } from '../../wire/batch-messages.ts';
+import { MessageType } from '../../wire/message-type.ts';
 import {
   BaseMissing,
   Hinted,
@@ -33,16 +35,32 @@ import { applyRemoteRecord, passesQuarantine, type ReplicationContext } from '..
 import type { Flushes } from '../whole-keyspace/flushes.ts';
 import type { Relay } from './relay.ts';
 
+/** The first acknowledgements of a long transaction do not wait for its last record. */
+const MAX_STORED_BYTES = 16_384;
+
 /** The replica's side of reads and writes: it stores what coordinators send and reports what it holds. */
 export class Replica {
   readonly #context: ReplicationContext;
   readonly #relay: Relay;
   readonly #flushes: Flushes;
+  readonly #stored = new BatchWriter(MessageType.stored);
+  #isInBatch = false;
 
   constructor(context: ReplicationContext, relay: Relay, flushes: Flushes) {
     this.#context = context;
     this.#relay = relay;
     this.#flushes = flushes;
+  }
+
+  /** The records that the action receives from the peer, and that are stored at once, get one acknowledgement. */
+  acknowledgeTogether(from: Peer, action: () => void): void {
+    this.#isInBatch = this.#context.clusterVersion() >= SINCE.batchedAcks;
+    try {
+      action();
+    } finally {
+      this.#isInBatch = false;
+      if (this.#stored.byteLength > 0) this.#context.sendBatched(from, this.#stored.take());
+    }
   }
 
   /** @returns false for a request of a later epoch that this node can perhaps serve when it adopts that epoch. */
@@ -227,10 +245,10 @@ export class Replica {
           : 'stored';
     const stamp = status === 'behind' ? keyspace.maxStamp(slot, key) : stampOf(record);
     const unobserved = outcome === 'behind' ? undefined : unobservedBy(keyspace, slot, key, record);
-    const replicated = { id, status, stamp, unobserved } as const;
-    // This branch is the hot path: it creates no closure.
-    if (keyspace.durability.mayAcknowledge) this.#sendReplicated(from, replicated);
-    else keyspace.durability.whenMayAcknowledge(() => this.#sendReplicated(from, replicated));
+    if (this.#isInBatch && status === 'stored' && unobserved === undefined && keyspace.durability.mayAcknowledge) {
+      writeStored(this.#stored.next(), id, stamp);
+      if (this.#stored.byteLength >= MAX_STORED_BYTES) this.#context.sendBatched(from, this.#stored.take());
+    } else this.#sendReplicated(from, keyspace, { id, status, stamp, unobserved });
   }
 
   /** Whether the record that has just lost the merge may have been the newest here before. */
@@ -238,8 +256,9 @@ export class Replica {
     return !keyspace.storeOf(slot).wasConflict && this.#context.heldVersions.mayHaveHeld(dot);
   }
 
-  #sendReplicated(to: Peer, replicated: Replicated): void {
-    this.#context.sendBatched(to, this.#context.messages.encodeReplicated(replicated));
+  #sendReplicated(to: Peer, { durability }: Keyspace, replicated: Replicated): void {
+    const { sendBatched, messages } = this.#context;
+    durability.whenMayAcknowledge(() => sendBatched(to, messages.encodeReplicated(replicated)));
   }
 
   /**
