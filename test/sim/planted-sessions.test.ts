@@ -1,7 +1,8 @@
 import { describe, test } from 'vitest';
 import { WriteQuorum } from '../../src/keyspaces/leaderless/keyspace/write-quorum.ts';
-import { LeaderlessSession } from '../../src/keyspaces/leaderless/session-guarantees/leaderless-session.ts';
-import { SessionSink } from '../../src/keyspaces/leaderless/session-guarantees/session-sink.ts';
+import { LeaderlessSession } from '../../src/keyspaces/leaderless/sessions/leaderless-session.ts';
+import { SlotVectors } from '../../src/keyspaces/leaderless/sessions/slot-vectors.ts';
+import { SyncMarks } from '../../src/keyspaces/leaderless/sessions/sync-marks.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
@@ -11,6 +12,25 @@ describe('the simulator catches within 50 seeds', () => {
   test('a session that forgets its reads', SLOW, () => {
     plantForgottenReads();
     expectCaught('step-back', { seed: 2, keyspaces: [0] });
+  });
+
+  test('a replica that ignores the gaps between writes', SLOW, () => {
+    const { merged } = SlotVectors.prototype;
+    const value: typeof merged = function (this: SlotVectors, slot, record, isNew) {
+      merged.call(this, slot, { ...record, previous: record.previous && 0 }, isNew);
+    };
+    plant(SlotVectors.prototype, 'merged', { value });
+    expectCaught('step-back', { keyspaces: [0], workload: 'fields' });
+  });
+
+  test('a repair that advances no entry', SLOW, () => {
+    plant(SlotVectors.prototype, 'repaired', { value: () => {} });
+    expectCaught('step-back', { keyspaces: [0] });
+  });
+
+  test('a session that continues without its lost write in silence', SLOW, () => {
+    plant(SyncMarks.prototype, 'mayBeLost', { value: () => false });
+    expectCaught('step-back', { keyspaces: [0] });
   });
 
   test('a write that is restamped after it was read', SLOW, () => {
@@ -24,28 +44,16 @@ describe('the simulator catches within 50 seeds', () => {
 
 /** Sessions remember their writes only. */
 function plantForgottenReads(): void {
-  const { mayRead, recordLocal, recordLocalKey, recordRemote } = LeaderlessSession.prototype;
-  const { complete } = SessionSink.prototype;
-  /** Whether the next version to be recorded was read. */
-  let isRead = false;
-  const unlessRead = <A extends unknown[]>(record: (this: LeaderlessSession, ...version: A) => void) =>
-    function (this: LeaderlessSession, ...version: A): void {
-      if (!isRead) record.apply(this, version);
-      isRead = false;
-    };
-  plant(LeaderlessSession.prototype, 'recordLocal', { value: unlessRead(recordLocal) });
-  plant(LeaderlessSession.prototype, 'recordLocalKey', { value: unlessRead(recordLocalKey) });
-  plant(LeaderlessSession.prototype, 'recordRemote', { value: unlessRead(recordRemote) });
-  const reading: typeof mayRead = function (this: LeaderlessSession, store, slot, hash, ref) {
-    isRead = true;
-    const may = mayRead.call(this, store, slot, hash, ref);
-    isRead = false;
+  const { mayRead, record, servedHere } = LeaderlessSession.prototype;
+  const reading: typeof mayRead = function (this: LeaderlessSession, slot) {
+    this.servedHere = () => {};
+    const may = mayRead.call(this, slot);
+    this.servedHere = servedHere;
     return may;
   };
-  plant(LeaderlessSession.prototype, 'mayRead', { value: reading });
-  const completing: typeof complete = function (this: SessionSink, outcome) {
-    isRead = outcome.status === 'read';
-    complete.call(this, outcome);
+  const recording: typeof record = function (this: LeaderlessSession, operation, outcome) {
+    if (outcome.status !== 'read') record.call(this, operation, outcome);
   };
-  plant(SessionSink.prototype, 'complete', { value: completing });
+  plant(LeaderlessSession.prototype, 'mayRead', { value: reading });
+  plant(LeaderlessSession.prototype, 'record', { value: recording });
 }

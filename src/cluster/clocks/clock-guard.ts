@@ -31,7 +31,7 @@ const REJUDGE_MS = 100;
  */
 export class ClockGuard implements Clock {
   readonly #clock: Clock;
-  readonly #maxDriftMs: number;
+  readonly maxDriftMs: number;
   readonly #judge: () => void;
   /** Whether `CLIENT PAUSE` is in effect, during which expired keys are hidden but not removed. */
   readonly isExpiryPaused: () => boolean;
@@ -51,7 +51,7 @@ export class ClockGuard implements Clock {
    */
   constructor(clock: Clock, maxDriftMs: number, judge: () => void, isExpiryPaused = (): boolean => false) {
     this.#clock = clock;
-    this.#maxDriftMs = maxDriftMs;
+    this.maxDriftMs = maxDriftMs;
     this.#judge = judge;
     this.isExpiryPaused = isExpiryPaused;
     this.majority = {
@@ -70,7 +70,7 @@ export class ClockGuard implements Clock {
 
   get #majorityCorrectionMs(): number {
     const aheadMs = this.#status.majority?.aheadMs ?? 0;
-    return this.#status.state === 'off' || Math.abs(aheadMs) > this.#maxDriftMs ? aheadMs : 0;
+    return this.#status.state === 'off' || Math.abs(aheadMs) > this.maxDriftMs ? aheadMs : 0;
   }
 
   /** The machine's wall clock, for which the status is up to date. */
@@ -121,7 +121,7 @@ export class ClockGuard implements Clock {
   judged(status: ClockStatus, lastStamp: Stamp): void {
     this.#status = status;
     if (this.#isJudged) this.#furthestMs = Math.max(this.#furthestMs, this.#medianMs);
-    this.#acceptedUpTo = this.#isJudged ? stampAt(this.#presentMs + this.#maxDriftMs) : MAX_STAMP;
+    this.#acceptedUpTo = this.#isJudged ? stampAt(this.#presentMs + this.maxDriftMs) : MAX_STAMP;
     this.#correctionMs = correctionFor(status);
     this.#cannotTimestampReason = this.#findReason(lastStamp);
   }
@@ -144,7 +144,7 @@ export class ClockGuard implements Clock {
 
   isTooFarAhead(stamp: Stamp): boolean {
     if (stamp <= this.#acceptedUpTo) return false;
-    return this.#isJudged && this.aheadMs(stamp) > this.#maxDriftMs;
+    return this.#isJudged && this.aheadMs(stamp) > this.maxDriftMs;
   }
 
   /** Whether the median clock is known. */

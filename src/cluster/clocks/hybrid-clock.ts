@@ -7,7 +7,7 @@ export type Stamp = number;
 
 /** 2025-01-01T00:00:00Z in Unix milliseconds. */
 export const STAMP_EPOCH_MS = 1_735_689_600_000;
-const TICKS_PER_MS = 4096;
+export const TICKS_PER_MS = 4096;
 
 /** Lower than the timestamp of any write. */
 export const NO_STAMP: Stamp = 0;

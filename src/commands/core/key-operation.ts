@@ -1,9 +1,8 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
-import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { isLocalLevel, type ReplicaCount } from '../../lib/replica-count.ts';
 import { totalLength } from '../../lib/sum.ts';
 import { type Mutation, needsRead, withShiftedTtl } from '../../storage/operations/mutation.ts';
-import type { SeenVersion } from '../../storage/records/seen-version.ts';
+import type { SlotVector } from '../../storage/records/slot-vector.ts';
 import type { Census } from '../pubsub/census.ts';
 import type { Caller } from './caller.ts';
 import type { RegisteredCommand } from './registered-command.ts';
@@ -15,22 +14,12 @@ interface OperationBase {
   readonly db: number;
   readonly slot: number;
   readonly key: Uint8Array;
-  /** Undefined for an operation without session guarantees. */
-  readonly session?: SessionRequirement | undefined;
+  /** What the client's session has seen of the slot, if its coordinator may lack any of that. */
+  readonly session?: SlotVector | undefined;
+  /** The processes that have what the coordinator lacks of `session`. It reads the keys from them too. */
+  readonly witnesses?: readonly ActorIndex[] | undefined;
   /** The Unix time after which a write must get no timestamp. */
   readonly deadlineMs?: number | undefined;
-}
-
-/**
- * What the client's session requires of an operation. The outcome reports the version that the session has then seen.
- */
-export interface SessionRequirement {
-  /** The newest version of the key that the session has seen. The outcome is based on this or a newer one. */
-  readonly minimum: SeenVersion | undefined;
-  /** Actors that may hold more of what the session has seen. Each of them that owns the key must be queried. */
-  readonly holders: readonly ActorIndex[];
-  /** A write gets a higher timestamp than this, and so supersedes everything that the session has seen. */
-  readonly afterStamp: Stamp;
 }
 
 export interface ReadOperation extends OperationBase {
@@ -89,7 +78,7 @@ export interface KeyCopy {
   readonly expiryAtMs: number;
 }
 
-/** A transaction that one replica of the slot executes. `key` is the first of its keys, and `session` is about that. */
+/** A transaction that one replica of the slot executes. `key` is the first of its keys. */
 export interface SlotTransaction extends OperationBase, Transaction {
   readonly kind: 'transaction';
   readonly isWrite: boolean;
@@ -98,8 +87,6 @@ export interface SlotTransaction extends OperationBase, Transaction {
   /** W, and R for the preceding reads. */
   readonly need: ReplicaCount;
   readonly readNeed: ReplicaCount;
-  /** With `session`: `SessionRequirement.minimum` for each of the keys. */
-  readonly minimums?: readonly (SeenVersion | undefined)[];
   /** How often this node has run it, found keys that were not declared, and added them to `keys`. */
   readonly discardedRuns?: number;
   /** Its only command, if that is on one collection. The arguments then tell which fields it needs. */
@@ -183,12 +170,9 @@ export function needsNoReplica(operation: KeyOperation): boolean {
   return (mutation.kind === 'delete' && mutation.returnBefore !== true) || !needsRead(mutation);
 }
 
-/** Whether its coordinator may have to wait for a version that the client's session has seen. */
-export function mayAwaitSession(operation: KeyOperation): boolean {
-  const { session } = operation;
-  if (session === undefined) return false;
-  if (session.minimum !== undefined || session.holders.length > 0) return true;
-  return operation.kind === 'transaction' && operation.minimums?.some(minimum => minimum !== undefined) === true;
+/** False for a write that replaces the key whatever it holds. */
+export function dependsOnData(operation: KeyOperation): boolean {
+  return operation.kind !== 'write' || needsRead(operation.mutation);
 }
 
 /** Whether the operation's levels wait for no other region. */

@@ -41,8 +41,7 @@ import type { Hints } from './hinted-handoff/hints.ts';
 import type { Keyspace } from './keyspace/keyspace.ts';
 import type { ReplicationContext } from './keyspace/replication-context.ts';
 import type { Receivers } from './message-router.ts';
-import { LeaderlessSession, type SessionContext } from './session-guarantees/leaderless-session.ts';
-import { SessionSink } from './session-guarantees/session-sink.ts';
+import { LeaderlessSession } from './sessions/leaderless-session.ts';
 import { keepLiveKeys } from './whole-keyspace/live-keys.ts';
 
 interface EngineParts
@@ -51,7 +50,6 @@ interface EngineParts
     'coordinator' | 'forwarder' | 'firstOwners' | 'antiEntropy' | 'convergence' | 'lister' | 'keyCounter' | 'flushes'
   > {
   readonly context: ReplicationContext;
-  readonly sessionContext: SessionContext;
   readonly hints: Hints;
   readonly catchUp: CatchUp;
 }
@@ -102,7 +100,10 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
   }
 
   newSessionState(): LeaderlessSession | undefined {
-    return this.#keyspace.hasSessions ? new LeaderlessSession(this.#keyspace, this.#engine.sessionContext) : undefined;
+    const { context, coordinator } = this.#engine;
+    return this.#keyspace.hasSessions
+      ? new LeaderlessSession(context, this.#keyspace, coordinator.vectorQueries)
+      : undefined;
   }
 
   prefetch(keys: readonly (Buffer | undefined)[]): void {
@@ -122,13 +123,12 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
     const keyspace = this.#keyspace;
     if (need !== 1 || !keyspace.canReadLocally(slot) || keyspace.defersToPeers) return NEEDS_PEERS;
     const { store } = keyspace;
-    const hash = store.hashOf(key);
-    const ref = store.find(slot, hash, key);
+    const ref = store.find(slot, store.hashOf(key), key);
     // The time matters only to a record that expires.
     const wallMs = ref !== 0 && store.records.expiryAtMs(ref) !== NEVER ? this.#clock.wallMs() : 0;
     const isLive = ref !== 0 && store.records.isLive(ref, wallMs);
     if (!isLive && keyspace.collections.has(slot, key)) return NEEDS_PEERS;
-    if (state !== undefined && !state.mayRead(store, slot, hash, ref)) return NEEDS_PEERS;
+    if (state?.mayRead(slot) === false) return NEEDS_PEERS;
     if (isLive) return this.#found.at(store, ref);
     // A miss must query the other replicas, unless there is a tombstone or no other replica.
     const isKnown = ref !== 0 && !store.records.isPrematurelyExpired(ref, wallMs);
@@ -139,9 +139,9 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
     const keyspace = this.#keyspace;
     const { slot, key } = transaction;
     if (need !== 1 || !keyspace.canReadLocally(slot) || keyspace.defersToPeers) return NEEDS_PEERS;
-    const { hash, ref } = keyspace.store.seek(key);
+    const { ref } = keyspace.store.seek(key);
     if (ref !== 0 || !keyspace.collections.has(slot, key)) return NEEDS_PEERS;
-    if (state !== undefined && !state.mayReadFields(keyspace.store, slot, hash, key)) return NEEDS_PEERS;
+    if (state?.mayRead(slot) === false) return NEEDS_PEERS;
     return this.transactions.run(transaction, ONLY_READS).outcome;
   }
 
@@ -153,11 +153,11 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
   }
 
   trySetLocally(slot: number, key: Buffer, value: Buffer, need: number, state?: LeaderlessSession): boolean {
-    const { context, coordinator } = this.#engine;
+    const { coordinator } = this.#engine;
     if (need !== 1 || !coordinator.maySetAtOnce(this.#keyspace, slot, key, value)) return false;
     const hash = this.#keyspace.store.hashOf(key);
     coordinator.replicator.setLocally(this.#keyspace, slot, hash, key, value);
-    state?.recordWrite(slot, hash, context.stamps.last);
+    state?.servedHere(slot);
     return true;
   }
 
@@ -208,8 +208,8 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
     const route = firstOwners.routeOf(keyspace, operation);
     const run = runs && (runs.runOf(this, operation.slot) ?? this.#runTo(route, operation, runs));
     const isLocal = run === undefined && forwarder.shouldCoordinate(keyspace, operation, route);
-    const required = state?.require(operation, !isLocal) ?? operation;
-    const recording = state === undefined ? sink : new SessionSink(keyspace, operation, state, sink);
+    const required = state?.require(operation) ?? operation;
+    const recording = state?.recording(operation, sink) ?? sink;
     if (run === undefined) forwarder.run(keyspace, required, recording, isLocal);
     else runs!.add(run, required, recording);
   }

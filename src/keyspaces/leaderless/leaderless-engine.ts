@@ -24,7 +24,6 @@ import { LayoutCodec } from '../wire/layout.ts';
 import { MessageType } from '../wire/message-type.ts';
 import { RecordCodec } from '../wire/record-codec.ts';
 import { ReplicaMessages } from '../wire/replica-messages.ts';
-import { SeenCodec } from '../wire/seen-codec.ts';
 import { AntiEntropy, type AntiEntropyOptions } from './anti-entropy/anti-entropy.ts';
 import { CatchUp } from './anti-entropy/catch-up.ts';
 import { ConvergenceCheck } from './anti-entropy/convergence-check.ts';
@@ -50,8 +49,7 @@ import { MessageRouter } from './message-router.ts';
 import { LeaderlessStorage } from './persistence/leaderless-storage.ts';
 import { FutureEpochQueue } from './replica/future-epoch-queue.ts';
 import { Replica } from './replica/replica.ts';
-import type { SessionContext } from './session-guarantees/leaderless-session.ts';
-import { WatermarkWaits } from './session-guarantees/watermark-waits.ts';
+import { SlotVectors } from './sessions/slot-vectors.ts';
 import { CollectingReplica } from './tombstones/collecting-replica.ts';
 import { DeliveryBarrier } from './tombstones/delivery-barrier.ts';
 import { type CollectorOptions, TombstoneCollector } from './tombstones/tombstone-collector.ts';
@@ -85,7 +83,6 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   readonly databases: ReadonlyMap<number, LeaderlessDatabase>;
   readonly keyspaces: ReadonlyMap<number, Keyspace>;
   readonly context: ReplicationContext;
-  readonly sessionContext: SessionContext;
   readonly forwarder: Forwarder;
   readonly forwardServer: ForwardServer;
   readonly firstOwners: FirstOwners;
@@ -111,7 +108,6 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   readonly #maintenance: readonly StoreMaintenance[];
   readonly #prematurelyExpired: readonly PrematurelyExpired[];
   readonly #host: EngineHost;
-  readonly #watermarkWaits: WatermarkWaits;
   /** The awaited members at the last call of `progress` on the current ring. */
   #lastAwaited: readonly Peer[] = [];
   /** The placements of the next epoch, by N. Empty if the ring stays the same. */
@@ -149,16 +145,6 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       keyspace => new PrematurelyExpired(this.context, keyspace, this.coordinator.reads),
     );
     this.antiEntropy = new AntiEntropy(this.context, options.antiEntropy, this.catchUp, log);
-    this.#watermarkWaits = new WatermarkWaits(clock, options.replication.sessionTimeoutMs, (keyspace, done) => {
-      this.#advancePeerClocks();
-      this.antiEntropy.sync(keyspace, done);
-    });
-    this.sessionContext = {
-      replication: this.context,
-      seen: new SeenCodec(records.actors),
-      fieldAcks: this.coordinator.writes.fieldAcks,
-      awaitWatermark: (keyspace, upTo, done) => this.#watermarkWaits.add(keyspace, upTo, done),
-    };
     this.handoff = new OwnershipHandoff(this.context, this.antiEntropy);
     this.convergence = new ConvergenceCheck(this.context);
     this.lister = new KeyLister(this.context, (keyspace, operation, sink) =>
@@ -181,6 +167,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.replica = new Replica(this.context, this.coordinator.replicator.relay, this.flushes);
     this.#router = new MessageRouter(this, this.#futureEpoch);
     for (const keyspace of keyspaces) {
+      keyspace.vectors = new SlotVectors(this.context, keyspace);
       keyspace.evictor = this.#makeEvictor(keyspace);
       keyspace.transactions = new Transactions(keyspace, host);
       keyspace.store.prefetcher.touchSlot = slot =>
@@ -237,7 +224,10 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
 
   #placeKeyspaces(placements: ReadonlyMap<number | 'all', Placement>): void {
     this.hintReplay.beforeRingChange();
-    for (const keyspace of this.keyspaces.values()) keyspace.adoptPlacement(placements.get(keyspace.policy.replicas)!);
+    for (const keyspace of this.keyspaces.values()) {
+      keyspace.adoptPlacement(placements.get(keyspace.policy.replicas)!);
+      keyspace.vectors.marks.ringChanged();
+    }
   }
 
   /** Called once the new ring is in effect. The hints, with the fallback records, must come before the slot handoff. */
@@ -311,16 +301,6 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     for (const polls of this.#polls) polls.linkDown();
   }
 
-  /**
-   * Advances the other members' HLCs past this node's, by sending a dummy acknowledgement. Otherwise a node whose clock
-   * lags would keep writing below the awaited watermark.
-   */
-  #advancePeerClocks(): void {
-    const { messages, peers, send, stamps } = this.context;
-    const message = messages.encodeReplicated({ id: 0, status: 'stored', stamp: stamps.last });
-    for (const peer of peers) send(peer, message);
-  }
-
   tick(): void {
     if (this.#batchedWrites.hasBacklog()) this.context.timers.standStill();
     this.context.timers.tick();
@@ -335,7 +315,6 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.hints.tick();
     this.hintReplay.tick();
     this.antiEntropy.tick();
-    this.#watermarkWaits.tick();
     this.handoff.tick();
     this.barrier.tick();
     this.collector.tick();

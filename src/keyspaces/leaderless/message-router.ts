@@ -26,6 +26,7 @@ import {
   type Replicate,
   ReplicateDelta,
 } from '../wire/replica-messages.ts';
+import { VectorQuery, VectorReply } from '../wire/session-messages.ts';
 import {
   ConvergenceReply,
   ConvergenceRequest,
@@ -145,6 +146,8 @@ export class MessageRouter {
     this.#on(CompareFields, (from, request) => reads.comparisons.onCompare(from, request));
     this.#on(DifferingFields, (from, reply) => reads.comparisons.onDiffering(from, reply));
     this.#on(FallbackRequest, (from, request) => fallback.onRequest(from, request, slotOf(request.key)));
+    this.#on(VectorQuery, (from, query) => coordinator.vectorQueries.onQuery(from, query));
+    this.#on(VectorReply, (from, reply) => coordinator.vectorQueries.onReply(from, reply));
     this.#on(Claim, (from, claim) => firstOwners.onClaim(from, claim));
     this.#on(Heartbeat, (from, heartbeat) => firstOwners.onHeartbeat(from, heartbeat));
     this.#on(LargeValueNotice, (from, { answers, id, bytes }) => {

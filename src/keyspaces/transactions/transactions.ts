@@ -239,7 +239,7 @@ function outcomeOf({ reply, error, keys }: Run, first?: Uint8Array): Outcome {
   let expiryAtMs = NEVER;
   for (const accessed of keys.values())
     if (first !== undefined && accessed.state.key.equals(first)) expiryAtMs = accessed.expiryAtMs;
-    else otherKeys.push({ key: accessed.state.key });
+    else otherKeys.push(accessed.state.key);
   return otherKeys.length === 0
     ? { status: 'replied', reply, expiryAtMs }
     : { status: 'replied', reply, expiryAtMs, otherKeys };

@@ -1,4 +1,5 @@
 import { MAX_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import { AssertionError, assert } from '../../lib/assert.ts';
 import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import type { ByteWriter } from '../../lib/byte-writer.ts';
@@ -64,6 +65,11 @@ export const digest: Field<Digest> = {
     out.u32(high);
   },
   read: input => [input.u32(), input.u32()],
+};
+
+export const dot: Field<Dot> = {
+  write: ({ out, records }, { actor, stamp }) => records.writeDot(out, actor, stamp),
+  read: (input, records) => records.readDot(input),
 };
 
 /** One of `words`, as its index (u8). */

@@ -1,12 +1,6 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
-import type {
-  Call,
-  KeyCopy,
-  KeyOperation,
-  SessionRequirement,
-  SlotTransaction,
-  Transaction,
-} from '../../commands/core/key-operation.ts';
+import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import type { Call, KeyCopy, KeyOperation, SlotTransaction, Transaction } from '../../commands/core/key-operation.ts';
 import { ANY_LENGTH, transactionOf } from '../../commands/core/key-operation.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import { Census } from '../../commands/pubsub/census.ts';
@@ -19,14 +13,15 @@ import { parseUnits } from '../../protocol/redis/decimals.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { bytesOf, DetachedValue } from '../../storage/operations/detached-value.ts';
 import type { ExpireCondition, Mutation } from '../../storage/operations/mutation.ts';
-import type { AccessedKey, LiveValue, Outcome, Seen } from '../../storage/operations/outcome.ts';
+import type { LiveValue, Outcome } from '../../storage/operations/outcome.ts';
 import { MAX_NUMBER_BYTES } from '../../storage/records/counter-crdt.ts';
+import { NO_ENTRIES, type SlotVector } from '../../storage/records/slot-vector.ts';
 import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
-import type { ActorCodec } from './actor-codec.ts';
-import { naturalOf, readNatural, readWord } from './checked-reads.ts';
+import { naturalOf, readNatural, readStamp, readWord } from './checked-reads.ts';
+import { readRequirement, readVersion, writeRequirement, writeVersion } from './former-sessions.ts';
 import { BODY_THRESHOLD_BYTES, type Encoded, endMessage, LONG_MESSAGE_BYTES, MessageType } from './message-type.ts';
 import type { RecordCodec } from './record-codec.ts';
-import { SeenCodec } from './seen-codec.ts';
+import { readVector, writeVector } from './session-messages.ts';
 
 /** Requests that a replica coordinate an operation, or a `Run` of them in one keyspace, for a client of the sender. */
 export interface Forward {
@@ -34,10 +29,11 @@ export interface Forward {
   readonly id: number;
   readonly actor: ActorIndex;
   readonly epoch: number;
-  /** Each includes a session if the reply must report the version that the session sees. */
   readonly operations: readonly KeyOperation[];
   /** The sender's wall clock, by which it has turned TTLs into times. A message without it has a single operation. */
   readonly sentAtMs?: number | undefined;
+  /** Set if the clients have sessions. Their writes get higher timestamps, and so supersede all that they have seen. */
+  readonly afterStamp?: Stamp | undefined;
   /** Whether the message was long enough for shorter ones to overtake it on the link. */
   readonly isLong: boolean;
 }
@@ -108,14 +104,11 @@ const CALL = 5;
 const TRANSACTION = 6;
 /** Precedes a write's deadline (f64) and its own code. */
 const DEADLINE = 7;
-/** Precedes the sender's clock, the number of operations (u8), and the first one's code. */
+/** Precedes the sender's clock, `afterStamp` or 0, and the number of operations (u8). Each begins with a vector. */
 const RUN = 8;
 
-/** How a later operation of a run has its session: not at all, as the one before it, or in the bytes that follow. */
-const [NO_SESSION, SAME_SESSION, OWN_SESSION] = [0, 1, 2];
-
-/** The flags of a transaction. */
-const [IS_WRITE, IS_MULTI, NEEDS_FIRST_OWNER, HAS_CALLER, HAS_MINIMUMS, HAS_COPIES, HAS_CENSUS] = [
+/** The flags of a transaction. Only release 0.8.0 sends a version for each key. */
+const [IS_WRITE, IS_MULTI, NEEDS_FIRST_OWNER, HAS_CALLER, HAS_VERSIONS, HAS_COPIES, HAS_CENSUS] = [
   1, 2, 4, 8, 16, 32, 64,
 ];
 
@@ -130,7 +123,7 @@ const KEEP_EXPIRY = -1;
 const [RETURN_BEFORE, ADMITTED, ABSOLUTE] = [1, 2, 4];
 
 const OUTCOMES = ['read', 'written', 'unavailable', 'refused', 'declined', 'moved', 'replied', 'transacted'] as const;
-/** Precedes the number of outcomes (u8), if there are several. */
+/** Precedes the number of outcomes (u8) in the reply to a `RUN`. Each begins with a vector. */
 const OUTCOMES_OF_RUN = OUTCOMES.length;
 
 /**
@@ -138,51 +131,49 @@ const OUTCOMES_OF_RUN = OUTCOMES.length;
  * operation or outcome is the rest of the message, and those of the others have a length.
  */
 export class ForwardMessages {
-  readonly #actors: ActorCodec;
-  readonly #seen: SeenCodec;
+  readonly #records: RecordCodec;
   readonly #out = new ByteWriter();
 
-  constructor({ actors }: RecordCodec) {
-    this.#actors = actors;
-    this.#seen = new SeenCodec(actors);
+  constructor(records: RecordCodec) {
+    this.#records = records;
   }
 
-  encodeForward({ id, actor, epoch, operations, sentAtMs }: Omit<Forward, 'isLong'>): Encoded {
-    const first = operations[0]!;
-    this.#out.reset();
-    if (first.session !== undefined) {
-      this.#out.u8(MessageType.sessionForward);
-      this.#seen.writeRequirement(this.#out, first.session);
+  /** @param vectorOf gives what is sent as an operation's `session`. */
+  encodeForward(
+    { id, actor, epoch, operations, sentAtMs, afterStamp }: Omit<Forward, 'isLong'>,
+    vectorOf = ({ session }: KeyOperation): SlotVector => session ?? NO_ENTRIES,
+  ): Encoded {
+    const [out, records, first] = [this.#out, this.#records, operations[0]!];
+    out.reset();
+    if (sentAtMs === undefined && afterStamp !== undefined) {
+      out.u8(MessageType.sessionForward);
+      writeRequirement(out, records, afterStamp, vectorOf(first));
     }
-    const out = this.#begin(MessageType.forward, id);
-    const name = this.#actors.encode(actor);
+    this.#begin(MessageType.forward, id);
+    const name = records.actors.encode(actor);
     out.u16(name.length);
     out.raw(name);
     out.u32(epoch);
     out.u8(first.db);
     out.bytes(first.key);
     out.u8(countCode(first.need));
-    if (sentAtMs !== undefined) {
-      out.u8(RUN);
-      out.natural(sentAtMs);
-      out.u8(operations.length);
-    }
-    let value = this.#writeOperation(first, sentAtMs !== undefined);
-    for (let i = 1; i < operations.length; i++) {
+    if (sentAtMs === undefined) return endMessage(out, this.#writeOperation(first, false));
+    out.u8(RUN);
+    out.natural(sentAtMs);
+    out.natural(afterStamp ?? 0);
+    out.u8(operations.length);
+    let value: Uint8Array | undefined;
+    for (let i = 0; i < operations.length; i++) {
       const operation = operations[i]!;
       if (value !== undefined) out.bytes(value);
-      this.#writeSession(operation.session, operations[i - 1]!.session);
-      out.bytes(operation.key);
-      out.u8(countCode(operation.need));
+      if (i > 0) {
+        out.bytes(operation.key);
+        out.u8(countCode(operation.need));
+      }
+      writeVector(out, records, afterStamp === undefined ? NO_ENTRIES : vectorOf(operation));
       value = this.#writeOperation(operation, true);
     }
     return endMessage(out, value);
-  }
-
-  #writeSession(session: SessionRequirement | undefined, previous: SessionRequirement | undefined): void {
-    if (session === undefined || session === previous) return this.#out.u8(session ? SAME_SESSION : NO_SESSION);
-    this.#out.u8(OWN_SESSION);
-    this.#seen.writeRequirement(this.#out, session);
   }
 
   /** Writes what follows the key and the level. @returns the value that must follow, if it has one. */
@@ -202,37 +193,38 @@ export class ForwardMessages {
     return void (operation.call ? writeCall(out, operation, operation.call) : this.#writeTransaction(operation));
   }
 
-  /** Decodes a message that begins with what the client's session has seen. */
+  /** Decodes a message that begins with a session in the form of release 0.8.0. */
   decodeSessionForward(input: ByteReader): Forward {
     const length = TYPE_BYTES + input.remaining;
-    const session = this.#seen.readRequirement(input);
+    const [afterStamp, session] = readRequirement(input, this.#records);
     // Skips the type byte of the enclosed message.
     input.u8();
-    return this.decodeForward(input, session, length);
+    return { ...this.decodeForward(input, session, length), afterStamp };
   }
 
-  decodeForward(input: ByteReader, firstSession?: SessionRequirement, length = TYPE_BYTES + input.remaining): Forward {
+  decodeForward(input: ByteReader, session = NO_ENTRIES, length = TYPE_BYTES + input.remaining): Forward {
     const id = readNatural(input, 'an operation number');
-    const actor = this.#actors.read(input, input.u16());
+    const actor = this.#records.actors.read(input, input.u16());
     const epoch = input.u32();
     const db = input.u8();
-    const key = input.bytes();
-    const need = countOf(input.u8());
+    let key = input.bytes();
+    let need = countOf(input.u8());
     const code = input.u8();
-    const sentAtMs = code === RUN ? readNatural(input, 'a time') : undefined;
-    const count = code === RUN ? input.u8() : 1;
-    let session = firstSession;
-    const operations = [
-      this.#readOperation(input, db, key, need, session, code === RUN ? input.u8() : code, count <= 1),
-    ];
-    for (let i = 1; i < count; i++) {
-      const how = input.u8();
-      if (how !== SAME_SESSION) session = how === OWN_SESSION ? this.#seen.readRequirement(input) : undefined;
-      operations.push(
-        this.#readOperation(input, db, input.bytes(), countOf(input.u8()), session, input.u8(), i === count - 1),
-      );
+    const isLong = length > LONG_MESSAGE_BYTES;
+    if (code !== RUN)
+      return { id, actor, epoch, operations: [this.#readOperation(input, db, key, need, session, code, true)], isLong };
+    const sentAtMs = readNatural(input, 'a time');
+    const afterStamp = readStamp(input) || undefined;
+    const operations: KeyOperation[] = [];
+    for (let left = Math.max(1, input.u8()); left > 0; left--) {
+      if (operations.length > 0) {
+        key = input.bytes();
+        need = countOf(input.u8());
+      }
+      const vector = readVector(input, this.#records);
+      operations.push(this.#readOperation(input, db, key, need, vector, input.u8(), left === 1));
     }
-    return { id, actor, epoch, operations, sentAtMs, isLong: length > LONG_MESSAGE_BYTES };
+    return { id, actor, epoch, operations, sentAtMs, afterStamp, isLong };
   }
 
   #readOperation(
@@ -240,7 +232,7 @@ export class ForwardMessages {
     db: number,
     key: Buffer,
     need: ReplicaCount,
-    session: SessionRequirement | undefined,
+    vector: SlotVector,
     code: number,
     isLast: boolean,
   ): KeyOperation {
@@ -248,60 +240,66 @@ export class ForwardMessages {
       const deadlineMs = input.f64();
       const next = input.u8();
       if (next === DEADLINE) throw new MalformedMessageError('Cannot read an operation: it has two deadlines');
-      return { ...this.#readOperation(input, db, key, need, session, next, isLast), deadlineMs };
+      return { ...this.#readOperation(input, db, key, need, vector, next, isLast), deadlineMs };
     }
     const slot = slotOf(key);
+    const session = vector.length === 0 ? undefined : vector;
     if (code === READ) return { kind: 'read', db, slot, key, need, maxValueBytes: input.u32(), session };
     const readNeed = countOf(input.u8());
     if (code === CALL) return transactionOf(...readCall(input), { db, slot, key, need, readNeed, session });
     if (code !== TRANSACTION)
       return { kind: 'write', db, slot, key, mutation: readMutation(code, input, isLast), need, readNeed, session };
-    const transaction = this.#readTransaction(input, db);
+    const transaction = this.#readTransaction(input, db, vector);
     if (transaction.keys.some(each => slotOf(each) !== slot))
       throw new MalformedMessageError('Cannot read a transaction: its keys have different slots');
-    return { kind: 'transaction', db, slot, key, need, readNeed, session, ...transaction };
+    return { kind: 'transaction', db, slot, key, need, readNeed, ...transaction };
   }
 
-  /** @param maxValueBytes for the last outcome. A longer value is left out; its length and expiry are sent. */
-  encodeReply({ id, outcomes }: ForwardReply, maxValueBytes: number): Encoded {
-    const out = this.#out;
-    const last = outcomes.at(-1)!;
+  /**
+   * @param maxValueBytes for the last outcome. A longer value is left out; its length and expiry are sent.
+   * @param seen what is sent as each outcome's `seen`.
+   * @param isToRun whether the request had the form `RUN`.
+   */
+  encodeReply(
+    { id, outcomes }: ForwardReply,
+    maxValueBytes: number,
+    seen: readonly (SlotVector | undefined)[] = [],
+    isToRun = false,
+  ): Encoded {
+    const [out, records] = [this.#out, this.#records];
     out.reset();
-    if (outcomes.length === 1) {
-      if ('seen' in last && last.seen !== undefined) {
+    if (!isToRun) {
+      if (seen[0] !== undefined) {
         out.u8(MessageType.sessionForwardReply);
-        this.#seen.writeOptional(out, last.seen.version);
+        writeVersion(out, records, seen[0]);
       }
       this.#begin(MessageType.forwardReply, id);
-      return endMessage(out, this.#writeOutcome(last, maxValueBytes));
+      return endMessage(out, this.#writeOutcome(outcomes[0]!, maxValueBytes, seen[0]));
     }
     this.#begin(MessageType.forwardReply, id);
     out.u8(OUTCOMES_OF_RUN);
     out.u8(outcomes.length);
     let value: Uint8Array | undefined;
     for (let i = 0; i < outcomes.length; i++) {
-      const outcome = outcomes[i]!;
       if (value !== undefined) out.bytes(value);
-      const seen = 'seen' in outcome ? outcome.seen : undefined;
-      out.u8(seen === undefined ? 0 : 1);
-      if (seen !== undefined) this.#seen.writeOptional(out, seen.version);
-      value = this.#writeOutcome(outcome, i === outcomes.length - 1 ? maxValueBytes : MAX_NUMBER_BYTES);
+      writeVector(out, records, seen[i] ?? NO_ENTRIES);
+      value = this.#writeOutcome(outcomes[i]!, i === outcomes.length - 1 ? maxValueBytes : MAX_NUMBER_BYTES);
     }
     return endMessage(out, value);
   }
 
-  /** @returns the value that must follow, if it has one. */
-  #writeOutcome(outcome: Outcome | Declined, maxValueBytes: number): Uint8Array | undefined {
+  /**
+   * @param seenOfKeys for a session of release 0.8.0, which needs a version for each key of a transaction.
+   * @returns the value that must follow, if it has one.
+   */
+  #writeOutcome(outcome: Outcome | Declined, maxValueBytes: number, seenOfKeys?: SlotVector): Uint8Array | undefined {
     const out = this.#out;
-    // Only a session needs the other keys of a transaction.
-    const otherKeys = outcome.status === 'replied' && outcome.seen !== undefined ? outcome.otherKeys : undefined;
+    const otherKeys = outcome.status === 'replied' && seenOfKeys !== undefined ? outcome.otherKeys : undefined;
     out.u8(OUTCOMES.indexOf(otherKeys === undefined ? outcome.status : 'transacted'));
-    if (otherKeys !== undefined) {
-      out.u32(otherKeys.length);
-      for (const { key, seen } of otherKeys) {
-        out.bytes(key);
-        this.#seen.writeOptional(out, seen?.version);
-      }
+    if (otherKeys !== undefined) out.u32(otherKeys.length);
+    for (const key of otherKeys ?? []) {
+      out.bytes(key);
+      writeVersion(out, this.#records, seenOfKeys!);
     }
     switch (outcome.status) {
       case 'read':
@@ -317,28 +315,28 @@ export class ForwardMessages {
     }
   }
 
-  /** Decodes a reply that begins with what the client's session has seen now. */
+  /** Decodes a reply that begins with a version in the form of release 0.8.0. */
   decodeSessionReply(input: ByteReader): ForwardReply {
-    const version = this.#seen.readOptional(input);
+    const seen = readVersion(input, this.#records);
     input.u8();
-    return this.decodeReply(input, { version });
+    return this.decodeReply(input, seen);
   }
 
-  decodeReply(input: ByteReader, seen?: Seen): ForwardReply {
+  decodeReply(input: ByteReader, seen = NO_ENTRIES): ForwardReply {
     const id = readNatural(input, 'an operation number');
     const code = input.u8();
     if (code !== OUTCOMES_OF_RUN) return { id, outcomes: [this.#readOutcome(input, code, seen, true)] };
     const outcomes: Outcome[] = [];
     for (let left = Math.max(1, input.u8()); left > 0; left--) {
-      const ofOne = input.u8() === 0 ? undefined : { version: this.#seen.readOptional(input) };
-      const outcome = this.#readOutcome(input, input.u8(), ofOne, left === 1);
+      const vector = readVector(input, this.#records);
+      const outcome = this.#readOutcome(input, input.u8(), vector, left === 1);
       if (isDeclined(outcome)) throw new MalformedMessageError('Cannot read the outcomes of a run: one is declined');
       outcomes.push(outcome);
     }
     return { id, outcomes };
   }
 
-  #readOutcome(input: ByteReader, code: number, seen: Seen | undefined, isLast: boolean): Outcome | Declined {
+  #readOutcome(input: ByteReader, code: number, seen: SlotVector, isLast: boolean): Outcome | Declined {
     const status = OUTCOMES[code];
     switch (status) {
       case 'read':
@@ -348,10 +346,17 @@ export class ForwardMessages {
       case 'replied':
         return { status, expiryAtMs: readNatural(input, 'a time'), reply: readValue(input, isLast), seen };
       case 'transacted': {
-        const readKey = (): AccessedKey => ({ key: input.bytes(), seen: { version: this.#seen.readOptional(input) } });
-        const otherKeys = Array.from({ length: input.count(4) }, readKey);
-        const expiryAtMs = readNatural(input, 'a time');
-        return { status: 'replied', otherKeys, expiryAtMs, reply: readValue(input, isLast), seen };
+        const others = Array.from(
+          { length: input.count(4) },
+          () => [input.bytes(), readVersion(input, this.#records)] as const,
+        );
+        const ofAll = { otherKeys: others.map(([key]) => key), seen: [seen, ...others.map(([, each]) => each)].flat() };
+        return {
+          status: 'replied',
+          expiryAtMs: readNatural(input, 'a time'),
+          reply: readValue(input, isLast),
+          ...ofAll,
+        };
       }
       case 'refused':
         return { status, error: input.text() };
@@ -369,20 +374,12 @@ export class ForwardMessages {
   }
 
   #writeTransaction(transaction: SlotTransaction): void {
-    const { isWrite, isMulti, needsFirstOwner, protocol, keys, minimums, commands, caller, copies, census } =
-      transaction;
+    const { isWrite, isMulti, needsFirstOwner, protocol, keys, commands, caller, copies, census } = transaction;
     const out = this.#out;
     const flags = (isWrite ? IS_WRITE : 0) | (isMulti ? IS_MULTI : 0) | (needsFirstOwner ? NEEDS_FIRST_OWNER : 0);
-    out.u8(
-      flags |
-        (caller ? HAS_CALLER : 0) |
-        (minimums ? HAS_MINIMUMS : 0) |
-        (copies ? HAS_COPIES : 0) |
-        (census ? HAS_CENSUS : 0),
-    );
+    out.u8(flags | (caller ? HAS_CALLER : 0) | (copies ? HAS_COPIES : 0) | (census ? HAS_CENSUS : 0));
     out.u8(protocol);
     out.list(keys);
-    for (const minimum of minimums ?? []) this.#seen.writeOptional(out, minimum);
     if (caller !== undefined) {
       out.natural(caller.clientId);
       for (const text of [caller.user, caller.permissions, caller.renames ?? ''])
@@ -402,13 +399,15 @@ export class ForwardMessages {
   #readTransaction(
     input: ByteReader,
     db: number,
-  ): Transaction & Pick<SlotTransaction, 'isWrite' | 'needsFirstOwner' | 'minimums'> {
+    vector: SlotVector,
+  ): Transaction & Pick<SlotTransaction, 'isWrite' | 'needsFirstOwner' | 'session'> {
     const flags = input.u8();
     const has = (flag: number): boolean => (flags & flag) !== 0;
     const text = (): string => input.bytes().toString('latin1');
     const protocol = input.u8() === 3 ? 3 : 2;
     const keys = readArguments(input);
-    const minimums = has(HAS_MINIMUMS) && { minimums: keys.map(() => this.#seen.readOptional(input)) };
+    const versions = has(HAS_VERSIONS) ? keys.flatMap(() => readVersion(input, this.#records)) : [];
+    const session = vector.length + versions.length === 0 ? undefined : [...vector, ...versions];
     const caller = has(HAS_CALLER)
       ? {
           db,
@@ -427,7 +426,7 @@ export class ForwardMessages {
     const copies = has(HAS_COPIES) ? Array.from({ length: input.count(8) }, readCopy) : undefined;
     const census = has(HAS_CENSUS) ? Census.read(input) : undefined;
     const [isWrite, isMulti, needsFirstOwner] = [has(IS_WRITE), has(IS_MULTI), has(NEEDS_FIRST_OWNER)];
-    return { isWrite, isMulti, needsFirstOwner, protocol, keys, caller, commands, copies, census, ...minimums };
+    return { isWrite, isMulti, needsFirstOwner, protocol, keys, caller, commands, copies, census, session };
   }
 }
 

@@ -22,15 +22,15 @@ export function layout<T>(type: number, fields: Field<T>): Layout<T> {
 
 /** Encodes and decodes messages by their layouts, with the actors of one node. */
 export class LayoutCodec {
-  readonly #records: RecordCodec;
+  readonly records: RecordCodec;
   readonly #out = new ByteWriter();
 
   constructor(records: RecordCodec) {
-    this.#records = records;
+    this.records = records;
   }
 
   encode<T>({ type, write }: Layout<T>, message: NoInfer<T>): Encoded {
-    const draft: Draft = { out: this.#out, records: this.#records, body: undefined };
+    const draft: Draft = { out: this.#out, records: this.records, body: undefined };
     draft.out.reset();
     draft.out.u8(type);
     write(draft, message);
@@ -39,6 +39,6 @@ export class LayoutCodec {
 
   /** Starts after the type byte. @throws MalformedMessageError */
   decode<T>({ read }: Layout<T>, input: ByteReader): T {
-    return read(input, this.#records);
+    return read(input, this.records);
   }
 }

@@ -54,6 +54,8 @@ export const MessageType = {
   receivers: 54,
   censusQuery: 55,
   census: 56,
+  vectorQuery: 57,
+  vectorReply: 58,
   stored: 59,
 } as const;
 

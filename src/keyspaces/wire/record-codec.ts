@@ -17,6 +17,7 @@ const EXPIRY = 2;
 const EXPIRY_OF_VALUE = 4;
 const VECTOR = 8;
 const COUNTER = 16;
+const PREVIOUS = 32;
 /** Added to the number of dots if the mark of a counter follows them. */
 const MARK = 4;
 
@@ -25,7 +26,7 @@ const MARK = 4;
  *
  * ```text
  * flags u8 · actor (u8 length, bytes) · stamp f64 · [expiry: at f64, [actor, stamp f64]] · [vector: u8 × (actor, stamp
- * f64)] · [counter (`counter-codec.ts`)]
+ * f64)] · [counter (`counter-codec.ts`)] · [previous stamp f64]
  * ```
  */
 export class RecordCodec {
@@ -41,14 +42,15 @@ export class RecordCodec {
 
   /** Writes everything of a record except its value. */
   writeVersion(out: ByteWriter, record: StoredRecord): void {
-    const { dot, value, vector, expiry, counter } = record;
+    const { dot, value, vector, expiry, counter, previous } = record;
     const expiryOfValue = expiry !== undefined && expiry.dot.stamp === dot.stamp && expiry.dot.actor === dot.actor;
     out.u8(
       (value === undefined ? TOMBSTONE : 0) |
         (expiry === undefined ? 0 : EXPIRY) |
         (expiryOfValue ? EXPIRY_OF_VALUE : 0) |
         (vector.size === 0 ? 0 : VECTOR) |
-        (counter === undefined ? 0 : COUNTER),
+        (counter === undefined ? 0 : COUNTER) |
+        (previous === undefined ? 0 : PREVIOUS),
     );
     this.writeDot(out, dot.actor, dot.stamp);
     if (expiry !== undefined) {
@@ -60,6 +62,7 @@ export class RecordCodec {
       for (const [actor, stamp] of vector) this.writeDot(out, actor, stamp);
     }
     if (counter !== undefined) this.counters.write(out, counter);
+    if (previous !== undefined) out.natural(previous);
   }
 
   /** Reads a record whose value is the rest of the message. */
@@ -124,9 +127,10 @@ export class RecordCodec {
     }
     const vector = flags & VECTOR ? this.#readVector(input) : EMPTY_VECTOR;
     const counter = flags & COUNTER ? this.counters.read(input, this.#markOf) : undefined;
+    const previous = flags & PREVIOUS ? readStamp(input) : undefined;
     const bytes = valueIsRest ? input.rest() : input.bytes();
     const value = flags & TOMBSTONE ? undefined : bytes;
-    return counter === undefined ? { dot, value, vector, expiry } : { dot, value, vector, expiry, counter };
+    return { dot, value, vector, expiry, counter, previous };
   }
 
   #readVector(input: ByteReader): VersionVector {

@@ -1,5 +1,4 @@
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
-import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import type { ByteReader } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { MAX_STRING_BYTES } from '../../protocol/redis/key-limits.ts';
@@ -10,7 +9,7 @@ import type { ValueDelta } from '../../storage/records/value-delta.ts';
 import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
 import type { KnownVersion } from '../../storage/records/versions.ts';
 import { readNatural, readStamp, readWord } from './checked-reads.ts';
-import { bytes, checked, type Field, list, natural, struct, u8, u32, type ValueOf, word } from './fields.ts';
+import { bytes, checked, dot, type Field, list, natural, struct, u8, u32, type ValueOf, word } from './fields.ts';
 import { layout } from './layout.ts';
 import { BODY_THRESHOLD_BYTES, type Encoded, endMessage, MessageType } from './message-type.ts';
 import type { RecordCodec } from './record-codec.ts';
@@ -204,11 +203,6 @@ const record: Field<StoredRecord> = {
     else draft.out.raw(value);
   },
   read: (input, records) => records.readToEnd(input),
-};
-
-const dot: Field<Dot> = {
-  write: ({ out, records }, { actor, stamp }) => records.writeDot(out, actor, stamp),
-  read: (input, records) => records.readDot(input),
 };
 
 const delta = checked<ValueDelta>(

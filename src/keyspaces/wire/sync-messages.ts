@@ -23,6 +23,7 @@ import {
 import { layout } from './layout.ts';
 import { CHILDREN, isBlock } from './merkle-tree.ts';
 import { MessageType } from './message-type.ts';
+import { type MarkReport, markReport } from './session-messages.ts';
 import { readSlotRuns, slotMarks, writeSlotRuns } from './slot-runs.ts';
 
 /** The header of every anti-entropy message. Rounds are numbered by the node that opens them. */
@@ -71,11 +72,17 @@ const rootFlags: Field<Readonly<Record<'equal' | 'rebuilding' | 'transferring', 
   },
 };
 
+/** Release 0.8.0 neither sends nor reads it. */
+const report: Field<MarkReport | undefined> = {
+  write: (draft, value) => value && markReport.write(draft, value),
+  read: (input, records) => (input.remaining === 0 ? undefined : markReport.read(input, records)),
+};
+
 /**
  * The response to `SyncOpen`: whether the receiver's digest is `equal`, whether it is `rebuilding` slots of this
  * keyspace, and whether it is `transferring`, which means that it has slots to take over.
  */
-export const SyncRoot = layout(MessageType.syncRoot, concat(struct(head), rootFlags));
+export const SyncRoot = layout(MessageType.syncRoot, concat(concat(struct(head), rootFlags), struct({ report })));
 export type SyncRoot = ValueOf<typeof SyncRoot>;
 
 /** One digest for each child. A mask marks the children that hold records, and only their digests follow. */

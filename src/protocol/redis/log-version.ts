@@ -94,6 +94,7 @@ export const SINCE = {
   batchedAcks: 8, // A replica acknowledges the records of a batch in one message.
   deltas: 8, // A coordinator replicates only the changed ranges of a large string.
   announcedPauses: 8, // A first owner tells the others for how long a transaction may keep it silent.
+  slotVectors: 8, // A write names its writer's previous one in the slot, and sessions are vectors of slots.
 } as const satisfies Record<string, LogVersion>;
 
 /** Validates the version of a committed entry or a snapshot. A replica can neither apply nor skip a newer one. */

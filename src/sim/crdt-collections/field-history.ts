@@ -52,7 +52,7 @@ export interface Field {
   readonly expiries: FieldOperation[];
   /** Operations started up to this time may have been lost with the only node that had them. */
   lostUpToMs: number;
-  /** Like `lostUpToMs`, for sessions, which get `STALE` while that node is down and still a member. */
+  /** Like `lostUpToMs`, for sessions. In an `eventual` keyspace they must get `STALE` instead. */
   givenUpToMs: number;
 }
 

@@ -13,7 +13,7 @@ import { SIMULATED_KEYSPACES } from '../options.ts';
 import type { ViolationKind } from '../violation.ts';
 import type { SimProcess } from '../world/sim-process.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
-import { type Collection, type Field, shortened } from './field-history.ts';
+import { type Collection, shortened } from './field-history.ts';
 import type { Contents } from './field-order.ts';
 
 /** The deadline for deleting expired fields: the longest short TTL plus several sweep attempts. */
@@ -29,18 +29,10 @@ interface LiveRecord {
   readonly atMs: number;
 }
 
-/** A version of a field that only this machine's process had when it stopped. */
-interface Loss {
-  readonly field: Field;
-  readonly index: number;
-  readonly atMs: number;
-}
-
 /** Checks of collections that inspect the stores. They scan the records, and do not trust the index. */
 export class FieldStores {
   readonly #world: VirtualWorld;
   readonly #collections: readonly Collection[];
-  #awaitedLosses: Loss[] = [];
   /** The number of live records inspected. */
   recordsSeen = 0;
 
@@ -70,8 +62,7 @@ export class FieldStores {
         const records = field === collection.expiry ? this.expiryRecordsOf(collection, [process]) : [field.record];
         if (!isAllLost && (isDurable || !records.some(record => isOnlyAt(process, others, record)))) continue;
         field.lostUpToMs = time.nowMs;
-        if (policyOf(db).policy === 'eventual') this.#awaitedLosses.push({ field, index, atMs: time.nowMs });
-        else field.givenUpToMs = time.nowMs;
+        if (policyOf(db).policy !== 'eventual') field.givenUpToMs = time.nowMs;
       }
     }
   }
@@ -82,16 +73,6 @@ export class FieldStores {
     for (const process of this.#world.machines.running())
       for (const collection of this.#collections)
         if (storedKeyspace(process.node, collection.key.db) !== undefined) this.#checkIndex(process, collection);
-  }
-
-  /** Sessions wait for what was lost with a node until it runs again, or is removed (`docs/using/sessions.md`). */
-  giveUpLosses(): void {
-    const { machines } = this.#world;
-    const isDown = ({ index }: Loss): boolean =>
-      machines.at(index) === undefined && machines.intendedMembers().includes(index);
-    for (const { field, atMs } of this.#awaitedLosses.filter(loss => !isDown(loss)))
-      field.givenUpToMs = Math.max(field.givenUpToMs, atMs);
-    this.#awaitedLosses = this.#awaitedLosses.filter(isDown);
   }
 
   /** The first expiry register of the key, and those of later lifetimes that these processes store. */

@@ -90,7 +90,6 @@ export class FieldWorkload implements ReportedWorkload, Checker {
 
   inspect(): void {
     this.#stores.checkFirstRecords();
-    this.#stores.giveUpLosses();
   }
 
   processEnded(process: SimProcess, diskLost: boolean): void {
@@ -152,7 +151,6 @@ export class FieldWorkload implements ReportedWorkload, Checker {
     operation.acknowledgedMs = this.#world.time.nowMs;
     const order = this.#orders.get(db)!;
     order.acknowledged(operation);
-    this.#stores.giveUpLosses();
     if (operation.command === 'write') this.#acknowledged.set(db, (this.#acknowledged.get(db) ?? 0) + 1);
     if (collection.isContested || (operation.command !== 'read' && operation.command !== 'ttl')) return;
     this.#counts.answersChecked++;

@@ -29,10 +29,10 @@ const TIMEOUT_MS = 3_000;
 const INCREMENTS = 0.6;
 const INCREMENTS_BETWEEN_FAULTS = 0.1;
 /**
- * The errors that `Maintenance` may cause, a few times per phase. A session gets `STALE` if it has seen fields on a node
- * that stops or leaves, and that node did not know of a second copy. And a node that has left serves no client.
+ * The errors that may come between faults, a few times per phase. A node that has left serves no client, and a session
+ * learns of a loss only when it next uses the slot.
  */
-const EXCUSED = /^(STALE this session has seen fields|UNAVAILABLE this node (has left|is joining or leaving))/;
+const EXCUSED = /^(UNAVAILABLE this node (has left|is joining or leaving)|STALE .* may have been lost)/;
 const MAX_EXCUSED = 10;
 
 interface Keyspace {

@@ -29,6 +29,9 @@ const CONNECTION_MAX_MS = 2_500;
 /** A client that carries its session across connections fetches a token with every third request. */
 const REQUESTS_PER_TOKEN = 3;
 
+/** After any other `STALE` the client keeps its session, which must recover by itself. */
+const ENDS_SESSION = /^STALE .*(may have been lost|lacks writes)/;
+
 type OnReply = (reply: unknown) => void;
 
 const IGNORED: OnReply = () => {};
@@ -264,7 +267,7 @@ export class SimClient {
     const oldest = link.outstanding.shift()!;
     const { request } = oldest;
     if (reply instanceof Error) {
-      if (reply.message.startsWith('STALE')) this.#resetSession(link);
+      if (ENDS_SESSION.test(reply.message)) this.#resetSession(link);
       return this.#end(request, reply.message.startsWith('UNAVAILABLE') ? 'unavailable' : 'refused', reply);
     }
     const args = request.continuation?.(reply);

@@ -1,5 +1,5 @@
 import { afterChanges } from '../../protocol/resp/partial-errors.ts';
-import type { SeenVersion } from '../records/seen-version.ts';
+import type { SlotVector } from '../records/slot-vector.ts';
 import type { ValueSink, ValueType } from '../records/value-type.ts';
 
 /** A key's live value, from the store or from another node's reply. Valid only until the caller returns. */
@@ -40,25 +40,16 @@ export type Outcome =
       readonly reply: Buffer;
       readonly expiryAtMs: number;
       /** The keys that it has accessed besides the first. */
-      readonly otherKeys?: readonly AccessedKey[];
+      readonly otherKeys?: readonly Uint8Array[];
     } & OfSession)
   /** Too few replicas responded. A write may still take effect later. */
   | { readonly status: 'unavailable'; readonly reason: string }
   /** Nothing was done. `error` is a complete RESP error with its code. */
   | { readonly status: 'refused'; readonly error: string };
 
-/** The version that a client's session has now seen, or that there is no record. */
-export interface Seen {
-  readonly version: SeenVersion | undefined;
-}
-
 interface OfSession {
-  /** Set only for a forwarded operation. */
-  readonly seen?: Seen | undefined;
-}
-
-export interface AccessedKey extends OfSession {
-  readonly key: Uint8Array;
+  /** Set if another node has run the operation: what the client's session has now seen of the slot. */
+  readonly seen?: SlotVector | undefined;
 }
 
 export type Failure = Extract<Outcome, { status: 'unavailable' | 'refused' }>;

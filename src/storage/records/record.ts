@@ -51,6 +51,8 @@ export interface StoredRecord {
   readonly expiry: Expiry | undefined;
   /** Set once the key has been incremented, or raised as a HyperLogLog. */
   readonly counter?: Counter | undefined;
+  /** Only on a new write, on its way to the replicas: the timestamp of its writer's previous one in the slot. */
+  readonly previous?: Stamp | undefined;
 }
 
 export function isSameDot(a: Dot | undefined, b: Dot | undefined): boolean {

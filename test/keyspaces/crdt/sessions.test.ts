@@ -1,15 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { CollectionStats } from '../../../src/keyspaces/crdt/collection-stats.ts';
-import { FieldAcks } from '../../../src/keyspaces/leaderless/coordinator/field-acks.ts';
-import { SessionGuarantees } from '../../../src/keyspaces/leaderless/coordinator/session-guarantees.ts';
-import { UnsharedSlots } from '../../../src/keyspaces/leaderless/keyspace/sync-watermark.ts';
+import { SlotVectors } from '../../../src/keyspaces/leaderless/sessions/slot-vectors.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import type { Client } from '../../node/linked-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { CrdtNodes, plain } from './crdt-nodes.ts';
 
-const STALE = /^-STALE this session has seen fields of the key on n\d, and the reachable replicas may lack some$/;
+const STALE = /^-STALE this session has seen data on n\d.* that the reachable replicas may lack$/;
+const LOST = '-STALE this session has seen data that may have been lost with n1';
 
 /** Runs an action while these nodes receive no data. Membership gossip continues. */
 function whileDeaf<T>(nodes: CrdtNodes, deaf: readonly string[], action: () => T): T {
@@ -218,7 +216,7 @@ describe('when the node that has served a session is gone, the session', () => {
     nodes.start('n1');
     nodes.connect('n1');
     nodes.advance(3_000);
-    expect(fieldsFor(client)).toBe('late');
+    expect([fieldsFor(client), fieldsFor(client)]).toEqual([LOST, 'late']);
   });
 
   it('continues with what is left when the node is forgotten', () => {
@@ -227,29 +225,11 @@ describe('when the node that has served a session is gone, the session', () => {
     kill(nodes, 'n1');
     expect(client.call('COTERIE NODE FORGET n1')).toBe('+OK');
     nodes.advance(15_000);
-    expect(fieldsFor(client)).toBe('late');
+    expect([fieldsFor(client), fieldsFor(client)]).toEqual([LOST, 'late']);
   });
 });
 
-describe('a planted bug is detected in these replies', () => {
-  it('a node that serves a session with whatever it has', () => {
-    plant(SessionGuarantees.prototype, 'isSatisfiedLocally', { value: () => true });
-    plant(SessionGuarantees.prototype, 'awaitedBy', { value: () => undefined });
-    expect(afterDeathOfOnlyCopy()).toBe('late');
-  });
-
-  it('a write without an acknowledgement that counts as shared', () => {
-    plant(UnsharedSlots.prototype, 'add', { value: () => {} });
-    expect(afterDeathOfOnlyCopy()).toBe('late');
-  });
-
-  it('a digest without the deletions', () => {
-    plant(CollectionStats.prototype, 'toggleDeleted', { value: () => {} });
-    expect(afterDeathOfOnlyDeletion()).toBe('a');
-  });
-
-  it('a coordinator that replies before a second owner has acknowledged', () => {
-    plant(FieldAcks.prototype, 'whenResponded', { value: (_: unknown, __: number, done: () => void) => done() });
-    expect(afterDeathOfCoordinator()).toMatch(STALE);
-  });
+it('a planted bug is detected in these replies: a node that serves a session with whatever it has', () => {
+  plant(SlotVectors.prototype, 'missingOf', { value: () => [] });
+  expect([afterDeathOfOnlyCopy(), afterDeathOfOnlyDeletion()]).toEqual(['late', 'a']);
 });

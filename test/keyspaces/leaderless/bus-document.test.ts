@@ -36,6 +36,7 @@ import {
   ReplicaMessages,
   ReplicateDelta,
 } from '../../../src/keyspaces/wire/replica-messages.ts';
+import { VectorQuery, VectorReply } from '../../../src/keyspaces/wire/session-messages.ts';
 import {
   ConvergenceReply,
   ConvergenceRequest,
@@ -78,7 +79,9 @@ const slot = slotOf(key);
 const dot = { actor: n1, stamp: 4096 };
 const record = { dot, value, vector: new Map(), expiry: undefined };
 const entry = { slot: 12_706, hash: 9, dot, expiryDot: undefined };
-const seen = { actor: n1, stamp: 4096, expiryStamp: 4096, absentAtMs: Number.POSITIVE_INFINITY };
+const seen = [{ kind: 'holdings', ...dot }] as const;
+const written = { status: 'written', applied: true, before: undefined } as const;
+const get = { kind: 'read', db: 0, slot, key, need: 1, maxValueBytes: 9, session: seen } as const;
 const call = { command: undefined, args: [Buffer.from('HLEN'), key] };
 const set = { kind: 'set', value, expiry: 0, condition: 'always', returnBefore: false } as const;
 
@@ -141,37 +144,15 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
         },
       ],
     }),
-  'forward reply': () =>
-    forward.encodeReply({ id: 7, outcomes: [{ status: 'written', applied: true, before: undefined }] }, 0),
-  'session forward': () =>
-    forward.encodeForward({
-      id: 7,
-      actor: n1,
-      epoch: 1,
-      operations: [
-        {
-          kind: 'read',
-          db: 0,
-          slot,
-          key,
-          need: 1,
-          maxValueBytes: 9,
-          session: { afterStamp: 8192, holders: [], minimum: seen },
-        },
-      ],
-    }),
-  'session reply': () =>
-    forward.encodeReply(
-      { id: 7, outcomes: [{ status: 'written', applied: true, before: undefined, seen: { version: seen } }] },
-      0,
-    ),
-  'session reply with fields': () => {
-    const version = { ...seen, fields: { digest: [1, 2], isShared: true } } as const;
-    return forward.encodeReply(
-      { id: 7, outcomes: [{ status: 'written', applied: true, before: undefined, seen: { version } }] },
-      0,
-    );
-  },
+  'forward reply': () => forward.encodeReply({ id: 7, outcomes: [written] }, 0),
+  'forward of a run': () =>
+    forward.encodeForward({ id: 7, actor: n1, epoch: 1, operations: [get], sentAtMs: 2, afterStamp: 8192 }),
+  'reply to a run': () => forward.encodeReply({ id: 7, outcomes: [written] }, 0, [seen], true),
+  'session forward': () => forward.encodeForward({ id: 7, actor: n1, epoch: 1, operations: [get], afterStamp: 8192 }),
+  'session reply': () => forward.encodeReply({ id: 7, outcomes: [written] }, 0, [seen]),
+  'vector query': () => layouts.encode(VectorQuery, { id: 7, db: 0, slots: [{ slot, vector: seen }] }),
+  'vector reply': () =>
+    layouts.encode(VectorReply, { id: 7, holder: dot, slots: [{ missing: [], mayBeLost: false, state: 'complete' }] }),
   'forward of a call': () =>
     forward.encodeForward({
       id: 7,
@@ -246,7 +227,10 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
   latestStamp: () => layouts.encode(LatestStampRequest, { id: 7, epoch: 1, db: 0 }),
   latestStampReply: () => layouts.encode(LatestStampReply, { id: 7, stamp: 4096, counts: true }),
   flushed: () => layouts.encode(Flushed, { db: 0, wantsAnswer: true, flush: dot }),
-  'sync root': () => layouts.encode(SyncRoot, { round: 7, db: 0, rebuilding: true, transferring: false, equal: false }),
+  'sync root': () => {
+    const report = { mark: dot, merged: undefined, floor: 2048, losses: [{ node: 'n2', from: 2048, to: 4096 }] };
+    return layouts.encode(SyncRoot, { round: 7, db: 0, rebuilding: true, transferring: false, equal: false, report });
+  },
   'sync compare': () => {
     const digests = Array.from({ length: 16 }, (_, i) => (i === 3 ? ([1, 2] as const) : EMPTY_DIGEST));
     const block = { start: 2 ** 36, bits: 36 };

@@ -31,6 +31,7 @@ import {
   LargeValueNotice,
   ReplicaMessages,
 } from '../../../src/keyspaces/wire/replica-messages.ts';
+import { VectorQuery, VectorReply } from '../../../src/keyspaces/wire/session-messages.ts';
 import {
   ConvergenceReply,
   ConvergenceRequest,
@@ -95,6 +96,8 @@ const DECODERS: readonly (readonly [string, Decode])[] = [
   ['forward of a call', input => forward.into.decodeForward(input)],
   ['compare fields', input => layouts.into.decode(CompareFields, input)],
   ['differing fields', input => layouts.into.decode(DifferingFields, input)],
+  ['vector query', input => layouts.into.decode(VectorQuery, input)],
+  ['vector reply', input => layouts.into.decode(VectorReply, input)],
 ];
 
 /** The decoded message or its MalformedMessageError. Any other error is thrown. */
@@ -138,6 +141,7 @@ const samples = (): readonly Buffer[] => {
     readNeed: 2,
     mutation: { kind: 'expire', atMs: 5, condition: 'later' },
   };
+  const vector = [{ kind: 'writes', ...RECORD.dot }] as const;
   const copies = [
     () => replica.out.encodeReplicate(1, 1, 1, KEY, RECORD),
     () => replica.out.encodeReplicated({ id: 1, status: 'stored', stamp: 7 }),
@@ -171,7 +175,15 @@ const samples = (): readonly Buffer[] => {
         owners: 3,
         offered: Uint16Array.of(1, 2),
       }),
-    () => layouts.out.encode(SyncRoot, { round: 1, db: 1, rebuilding: true, transferring: true, equal: false }),
+    () =>
+      layouts.out.encode(SyncRoot, {
+        round: 1,
+        db: 1,
+        rebuilding: true,
+        transferring: true,
+        equal: false,
+        report: undefined,
+      }),
     () =>
       layouts.out.encode(SyncPage, {
         ...page,
@@ -229,6 +241,13 @@ const samples = (): readonly Buffer[] => {
       }),
     () => layouts.out.encode(CompareFields, { id: 1, epoch: 1, db: 1, key: KEY, digests: [[1, 2]] }),
     () => layouts.out.encode(DifferingFields, { id: 1, buckets: [3], fields: [{ name: KEY, digest: [1, 2] }] }),
+    () => layouts.out.encode(VectorQuery, { id: 1, db: 1, slots: [{ slot, vector }] }),
+    () =>
+      layouts.out.encode(VectorReply, {
+        id: 1,
+        holder: RECORD.dot,
+        slots: [{ missing: vector, mayBeLost: true, state: 'empty' }],
+      }),
   ];
   return copies.map(encode => Buffer.from(encode().head));
 };

@@ -37,6 +37,8 @@ import {
 } from '../../../src/keyspaces/wire/tombstone-messages.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { EMPTY_DIGEST } from '../../../src/storage/merkle/contribution.ts';
+import { WRITTEN } from '../../../src/storage/operations/outcome.ts';
+import { ENTRY_KINDS, type SlotVector } from '../../../src/storage/records/slot-vector.ts';
 import { plain } from '../../storage/records/records.ts';
 import { SLOW } from '../../support/long.ts';
 import {
@@ -213,64 +215,45 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
-  it('forward of a run, in which some operations have a session', async () => {
-    const sessions = [1, 2].map(afterStamp => ({ afterStamp, holders: [], minimum: undefined }));
-    const inRun = fc
-      .tuple(anOperation, fc.constantFrom(undefined, ...sessions))
-      .map(([operation, session]) => ({ ...operation, db: 1, session }));
+  const anEntry = fc.record({ kind: fc.constantFrom(...ENTRY_KINDS), actor: fc.nat(ACTORS.length - 1), stamp: aStamp });
+  const aVector = fc.array(anEntry, { maxLength: 3 });
+  const vectorThere = (vector: SlotVector): SlotVector =>
+    vector.map(entry => ({ ...entry, actor: LINK.indexThere(entry.actor) }));
+
+  it('forward of a run and its reply, with the vectors of a session', async () => {
+    const inRun = fc.array(fc.tuple(anOperation, aVector), { minLength: 1, maxLength: 5 });
     await fc.assert(
-      fc.property(anOperation, fc.array(inRun, { maxLength: 4 }), anId, (first, later, sentAtMs) => {
+      fc.property(inRun, anId, (parts, sentAtMs) => {
         const { out, into } = LINK.forward;
-        const message = { id: 7, actor: 0, epoch: 1, operations: [{ ...first, db: 1 }, ...later], sentAtMs };
-        const { operations, sentAtMs: arrivedMs } = into.decodeForward(onTheWire(out.encodeForward(message)));
-        expect([operations, arrivedMs]).toEqual([message.operations, sentAtMs]);
+        const operations = parts.map(([operation, session]) => ({ ...operation, db: 1, session }));
+        const sent = { id: 7, actor: 0, epoch: 1, operations, sentAtMs, afterStamp: 9 };
+        expect(into.decodeForward(onTheWire(out.encodeForward(sent)))).toMatchObject({
+          sentAtMs,
+          afterStamp: 9,
+          operations: operations.map(each => ({ ...each, session: each.session[0] && vectorThere(each.session) })),
+        });
+        const [outcomes, seen] = [parts.map(() => WRITTEN), parts.map(([, vector]) => vector)];
+        const reply = into.decodeReply(onTheWire(out.encodeReply({ id: 7, outcomes }, 0, seen, true)));
+        expect(reply.outcomes).toEqual(seen.map(vector => ({ ...WRITTEN, seen: vectorThere(vector) })));
       }),
       { numRuns: 30 },
     );
   });
 
-  it('forward for a session, with what it needs, and the reply with what it has seen', async () => {
-    const anActor = fc.nat(ACTORS.length - 1);
-    const aSeenString = fc
-      .tuple(aStamp, anActor, aStamp, fc.constantFrom(0, 1_800_000_000_000, Number.POSITIVE_INFINITY))
-      .map(([stamp, actor, later, absentAtMs]) => ({
-        stamp,
-        actor,
-        expiryStamp: absentAtMs === 0 ? stamp : Math.max(stamp, later),
-        absentAtMs,
-      }));
-    const aSeenCollection = fc
-      .tuple(aStamp, anActor, optional(fc.tuple(u32, u32)), fc.boolean())
-      .map(([stamp, actor, digest, isShared]) => ({
-        stamp,
-        actor,
-        expiryStamp: stamp,
-        absentAtMs: Number.POSITIVE_INFINITY,
-        fields: { digest, isShared },
-      }));
-    const aSeenVersion = fc.oneof(aSeenString, aSeenCollection);
-    const aNeed = fc.record({
-      afterStamp: aStamp,
-      holders: fc.array(anActor, { maxLength: 3 }),
-      minimum: optional(aSeenVersion),
-    });
-    const there = <V extends { actor: number } | undefined>(version: V): V =>
-      version && { ...version, actor: LINK.indexThere(version.actor) };
+  it('forward for a session and its reply in the form of release 0.8.0, which has only holdings', async () => {
     await fc.assert(
-      fc.property(anOperation, aNeed, optional(aSeenVersion), (operation, session, version) => {
+      fc.property(anOperation, anEntry, aStamp, (operation, { actor, stamp }, afterStamp) => {
         const { out, into } = LINK.forward;
-        const arrived = into.decodeSessionForward(
-          onTheWire(out.encodeForward({ id: 7, actor: 0, epoch: 1, operations: [{ ...operation, session }] })),
-        );
-        const needs = {
-          ...session,
-          holders: session.holders.map(LINK.indexThere),
-          minimum: there(session.minimum),
-        };
-        expect(arrived.operations).toEqual([{ ...operation, session: needs }]);
-        const outcome = { status: 'written', applied: true, before: undefined, seen: { version } } as const;
-        const reply = into.decodeSessionReply(onTheWire(out.encodeReply({ id: 7, outcomes: [outcome] }, 0)));
-        expect(reply).toEqual({ id: 7, outcomes: [{ ...outcome, seen: { version: there(version) } }] });
+        const session = [{ kind: 'writes', actor, stamp }] as const;
+        const holdings = (upTo: number): SlotVector => vectorThere([{ kind: 'holdings', actor, stamp: upTo }]);
+        const sent = { id: 7, actor: 0, epoch: 1, operations: [{ ...operation, session }], afterStamp };
+        const arrived = into.decodeSessionForward(onTheWire(out.encodeForward(sent)));
+        expect([arrived.afterStamp, arrived.operations]).toEqual([
+          afterStamp,
+          [{ ...operation, session: holdings(afterStamp) }],
+        ]);
+        const reply = into.decodeSessionReply(onTheWire(out.encodeReply({ id: 7, outcomes: [WRITTEN] }, 0, [session])));
+        expect(reply).toEqual({ id: 7, outcomes: [{ ...WRITTEN, seen: holdings(stamp) }] });
       }),
     );
   });
@@ -310,7 +293,7 @@ describe('A message is decoded as it was encoded:', () => {
           const { out, into } = LINK.layouts;
           const open = { round, epoch, db, root: [low, high] as const, owners, offered };
           expect(into.decode(SyncOpen, onTheWire(out.encode(SyncOpen, open)))).toEqual(open);
-          const root = { round, db, rebuilding: a, transferring: b, equal: c };
+          const root = { round, db, rebuilding: a, transferring: b, equal: c, report: undefined };
           expect(into.decode(SyncRoot, onTheWire(out.encode(SyncRoot, root)))).toEqual(root);
         },
       ),

@@ -125,8 +125,6 @@ export class AntiEntropy {
     for (const schedule of this.#scheduler.all) if (!kept.has(schedule)) this.#abort(schedule);
     // Peers in this region come first, so that pending slots are fetched from them if they have the records.
     this.#scheduler.set(schedules.toSorted((a, b) => Number(a.peer.isRemote) - Number(b.peer.isRemote)));
-    for (const keyspace of this.#context.keyspaces.values())
-      keyspace.syncWatermark.setOwners(schedules.filter(schedule => schedule.keyspace === keyspace));
     this.#waits.retain(kept);
   }
 
@@ -246,12 +244,14 @@ export class AntiEntropy {
     this.#waits.completeReady();
   }
 
-  onRoot(from: Peer, { round: id, rebuilding, transferring, equal }: SyncRoot): void {
+  onRoot(from: Peer, { round: id, rebuilding, transferring, equal, report }: SyncRoot): void {
     const schedule = this.#scheduleForResponse(from, id);
     const round = schedule?.round;
     if (schedule === undefined || round === undefined || round.hasRoot) return;
     round.hasRoot = true;
     round.peerIsComplete = !rebuilding;
+    round.report = report;
+    if (report !== undefined) schedule.keyspace.vectors.marks.received(from, report);
     // A peer that has slots to merge drives its own rounds. A round in the other direction would send records twice.
     if ((rebuilding || transferring) && isShared(schedule) && !mustMerge(schedule))
       return this.#close(schedule, rebuilding ? 'is rebuilding' : 'is merging slots that it will own');
@@ -284,7 +284,7 @@ export class AntiEntropy {
   #exchangePage(schedule: SyncSchedule, round: SyncRound, range: HashRange, reply: SyncPageReply): void {
     const { counters } = this.#context;
     const bytesBefore = counters.syncBytes + counters.transferBytes;
-    const hasFitted = this.#applyPage(schedule, reply);
+    const hasFitted = this.#applyPage(schedule, round, reply);
     const nextHash = this.#sendWanted(schedule, round, reply);
     const isSmall = counters.syncBytes + counters.transferBytes - bytesBefore <= SMALL_PAGE_BYTES;
     round.smallPages = isSmall ? round.smallPages + 1 : 0;
@@ -342,7 +342,7 @@ export class AntiEntropy {
   #open(schedule: SyncSchedule, nowMs: number): void {
     const round = new SyncRound(this.#nextRound++, this.#context.epoch, nowMs);
     this.#scheduler.begin(schedule, round);
-    schedule.keyspace.syncWatermark.begin(schedule, this.#context.stamps.last);
+    round.floor = schedule.keyspace.vectors.marks.nextFloor();
     if (isShared(schedule)) this.#catchUp.roundOpened(schedule.keyspace, schedule.peer);
     this.#context.counters.syncRounds++;
     this.#sendOpening(schedule, round);
@@ -369,16 +369,17 @@ export class AntiEntropy {
   }
 
   #end(schedule: SyncSchedule, failure?: string): void {
-    const sentSlots = schedule.round?.sentSlots;
-    schedule.keyspace.syncWatermark.end(schedule, failure === undefined);
+    const { keyspace, peer, slots, round } = schedule;
     schedule.end(failure);
     if (schedule.onOfferEnded !== undefined) {
       this.#scheduler.remove(schedule);
       this.#offerTimeouts.set(schedule.keyspace, schedule.timeouts);
-      return schedule.onOfferEnded(failure === undefined ? sentSlots : undefined);
+      return schedule.onOfferEnded(failure === undefined ? round?.sentSlots : undefined);
     }
-    this.#catchUp.roundEnded(schedule.keyspace, schedule.peer, failure === undefined);
-    const isBehind = this.#catchUp.isBehind(schedule.keyspace, schedule.peer);
+    if (failure === undefined && round?.peerIsComplete && !round.hasRejected)
+      keyspace.vectors.mergedAll(peer, slots, round);
+    this.#catchUp.roundEnded(keyspace, peer, failure === undefined);
+    const isBehind = this.#catchUp.isBehind(keyspace, peer);
     const { intervalMs } = this.#options;
     const waitMs = mustMerge(schedule) || isBehind ? Math.min(REBUILD_INTERVAL_MS, intervalMs) : intervalMs;
     // Rounds with another region take long enough to overlap the loss that the next one must repair.
@@ -485,14 +486,16 @@ export class AntiEntropy {
   }
 
   /** @returns whether the disk had space for all records. */
-  #applyPage(schedule: SyncSchedule, { slot, records }: SyncPageReply): boolean {
+  #applyPage(schedule: SyncSchedule, round: SyncRound, { slot, records }: SyncPageReply): boolean {
     const { keyspace, peer } = schedule;
     let hasFitted = true;
     for (const keyed of records) {
       this.#limits.spend(schedule, sizeOf(keyed));
       const outcome = applyRemoteRecord(this.#context, peer, keyspace, slot, keyed.key, keyed.record);
       if (outcome === 'stored') this.#context.counters.syncRecords++;
-      if (outcome === 'rejected') hasFitted &&= keyspace.durability.space.fits(keyed.record.value?.length ?? 0);
+      if (outcome !== 'rejected') continue;
+      round.hasRejected = true;
+      hasFitted &&= keyspace.durability.space.fits(keyed.record.value?.length ?? 0);
     }
     return hasFitted;
   }
@@ -512,14 +515,10 @@ export class AntiEntropy {
     for (const hash of wanted) {
       if (received.has(hash)) continue;
       if (sentBytes >= MAX_SENT_BYTES) return hash;
-      const lacking = recordsUnder(store, slot, [hash]);
-      // The peer's disk is rejecting writes (`SyncResponder.onPage`), or the record has just been removed.
-      if (lacking.length === 0) keyspace.syncWatermark.refused(schedule);
-      for (const keyed of lacking) {
+      for (const keyed of recordsUnder(store, slot, [hash])) {
         const bytes = sizeOf(keyed);
         sentBytes += bytes;
         round.sentSlots.add(slot);
-        keyspace.syncWatermark.sent(schedule, keyed.record.dot.stamp);
         round.hasSentLong ||= bytes > LONG_MESSAGE_BYTES;
         // These bytes occupy the link first, so the next response takes longer.
         round.transferMs = Math.max(round.transferMs, sentBytes / BACKGROUND_BYTES_PER_MS);

@@ -60,8 +60,9 @@ export class SyncResponder {
     const equal = low === root[0] && high === root[1];
     const rebuilding = keyspace.rebuild.slotsLeft > 0;
     const transferring = keyspace.pendingSlots.slotsLeft > 0;
+    const report = keyspace.vectors.marks.reportTo(from);
     this.#respond(from, pair, () =>
-      this.#context.codec.encode(SyncRoot, { round, db, rebuilding, transferring, equal }),
+      this.#context.codec.encode(SyncRoot, { round, db, rebuilding, transferring, equal, report }),
     );
   }
 
@@ -74,7 +75,7 @@ export class SyncResponder {
       'a keyspace of another node is missing here, so its keys have fewer replicas: give all nodes the same keyspaces';
     this.#warnOnce(db, event, { node: from.name, db });
     if (isOffer || this.#context.unconfiguredKeyspaces.has(db)) return;
-    const root = { round, db, rebuilding: true, transferring: false, equal: true };
+    const root = { round, db, rebuilding: true, transferring: false, equal: true, report: undefined };
     this.#context.send(from, this.#context.codec.encode(SyncRoot, root));
   }
 
@@ -110,10 +111,8 @@ export class SyncResponder {
     if (keyspace === undefined || !isOfThisEpoch(this.#context, from, page.epoch)) return;
     if (!keyspace.placement.isWrittenHere(page.slot)) return;
     const response = respondToPage(keyspace.store, page);
-    // While this node's disk rejects writes, the same records would be sent in every round. So it requests a hash that
-    // the peer does not have, which only signals that records are missing here.
-    const isRefusing = !page.isOffer && keyspace.durability.refusal !== undefined;
-    const reply = isRefusing && response.wanted.length > 0 ? { ...response, wanted: [unusedHash(page)] } : response;
+    // While this node's disk rejects writes, the same records would be sent in every round.
+    const reply = page.isOffer || keyspace.durability.refusal === undefined ? response : { ...response, wanted: [] };
     const valueBytes = reply.records.reduce((sum, { record }) => sum + (record.value?.length ?? 0), 0);
     announceLargeValue(this.#context, from, 'page', page.round, valueBytes);
     for (const record of reply.records) this.#context.counters.syncBytes += sizeOf(record);
@@ -150,14 +149,6 @@ export class SyncResponder {
     const offer = this.#offers.get(db)?.get(peer);
     return offer?.round === round ? offer.pair : this.#pairOf(peer, db);
   }
-}
-
-/** A hash under which the sender of the page has no record. */
-function unusedHash({ fromHash, entries }: SyncPage): number {
-  const used = new Set(entries.map(({ hash }) => hash));
-  let hash = fromHash;
-  while (used.has(hash)) hash = (hash + 1) >>> 0;
-  return hash;
 }
 
 function differingChildren({ keyspace, slots }: SyncPair, { block, digests }: ComparedBlock): number {

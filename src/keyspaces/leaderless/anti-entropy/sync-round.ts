@@ -1,6 +1,8 @@
+import { NO_STAMP, type Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import { shuffled } from '../../../lib/random.ts';
 import { SeededRandom } from '../../../lib/seeded-random.ts';
 import type { HashRange, MerkleBlock } from '../../wire/merkle-tree.ts';
+import type { MarkReport } from '../../wire/session-messages.ts';
 
 /** Blocks compared in one message of a few KB. */
 const BLOCKS_PER_MESSAGE = 64;
@@ -41,6 +43,11 @@ export class SyncRound {
    * (`Keyspace.rebuild`).
    */
   peerIsComplete = false;
+  /** Whether this node could not store a record that it has fetched. */
+  hasRejected = false;
+  /** As in `MergedRound`. */
+  floor: Stamp = NO_STAMP;
+  report: MarkReport | undefined;
   /** Slots of which this node has sent records to the peer. */
   readonly sentSlots = new Set<number>();
   /** Whether this node has sent a message so long that shorter ones may overtake it. */

@@ -82,8 +82,8 @@ export class BatchedReads {
   /** @returns false if the read cannot be batched. */
   add(read: ClientRead): boolean {
     const { keyspace, operation } = read;
-    const { slot, key, need, session } = operation;
-    const next = session === undefined ? this.#messageFor(keyspace, slot, need) : undefined;
+    const { slot, key, need, witnesses } = operation;
+    const next = witnesses === undefined ? this.#messageFor(keyspace, slot, need) : undefined;
     if (next === undefined) return false;
     const { store } = keyspace;
     const hash = store.hashOf(key);
@@ -116,8 +116,8 @@ export class BatchedReads {
    *
    * @param done is called once. Unless the read is confirmed, it must be run again.
    */
-  addCollection(keyspace: Keyspace, { slot, key, need, session }: KeyRead, done: TentativeReads['settle']): boolean {
-    const mayBatch = session === undefined && this.#context.clusterVersion() >= SINCE.batchedCollections;
+  addCollection(keyspace: Keyspace, { slot, key, need, witnesses }: KeyRead, done: TentativeReads['settle']): boolean {
+    const mayBatch = witnesses === undefined && this.#context.clusterVersion() >= SINCE.batchedCollections;
     const next = mayBatch ? this.#messageFor(keyspace, slot, need) : undefined;
     const { store, collections } = keyspace;
     const fields = next && store.seek(key).ref === NO_RECORD ? collections.digestOf(key) : undefined;

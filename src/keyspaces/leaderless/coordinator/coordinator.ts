@@ -24,6 +24,7 @@ import { refusalBySpace, SpaceWaits } from '../../space-waits.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
+import { VectorQueries } from '../sessions/vector-queries.ts';
 import { BulkWrites } from './bulk-writes.ts';
 import { MOVED } from './pending-read.ts';
 import { failureOf, ReadCoordinator } from './read-coordinator.ts';
@@ -40,6 +41,7 @@ export class Coordinator {
   readonly reads: ReadCoordinator;
   readonly replicator: Replicator;
   readonly writes: WriteCoordinator;
+  readonly vectorQueries: VectorQueries;
 
   readonly #context: ReplicationContext;
   readonly #hints: Hints;
@@ -57,6 +59,7 @@ export class Coordinator {
     this.replicator = new Replicator(context, hints, this.#window);
     this.writes = new WriteCoordinator(context, this.replicator, hints, this.#deleteHiddenFields);
     this.reads = new ReadCoordinator(context, this.writes, parts.firstOwners, parts.forward);
+    this.vectorQueries = new VectorQueries(context);
     this.#bulk = new BulkWrites(context, this.writes);
     const { reads, writes } = this;
     const stages = { reads, writes, bulk: this.#bulk, window: this.#window };
@@ -97,19 +100,27 @@ export class Coordinator {
     const { slot, key, mutation, need } = operation;
     if (mutation.kind !== 'set' || mutation.expiry !== NEVER || needsRead(mutation)) return false;
     if (keyspace.placement.needOf(need) !== 1 || !this.maySetAtOnce(keyspace, slot, key, mutation.value)) return false;
-    this.#advanceClock(operation);
     this.replicator.setLocally(keyspace, slot, keyspace.store.hashOf(key), key, mutation.value);
     return true;
   }
 
   #run(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {
-    if (isWrite(operation)) this.#advanceClock(operation);
     const reason = this.declineReason(keyspace, operation);
     if (reason !== undefined) {
       this.#context.counters.unavailable++;
       sink.complete({ status: 'unavailable', reason });
     } else if (!keyspace.placement.ownsSlot(operation.slot)) {
       this.#coordinateAsFallback(keyspace, operation, sink);
+    } else if (operation.witnesses === undefined && keyspace.vectors.mayBeStale(operation)) {
+      this.vectorQueries.findWitnesses(
+        keyspace,
+        { slot: operation.slot, vector: operation.session! },
+        sink,
+        witnesses => {
+          if (!this.#transactions.hasMoved(keyspace, operation, sink))
+            this.#run(keyspace, { ...operation, witnesses }, sink);
+        },
+      );
     } else if (operation.kind === 'read') {
       this.reads.readFor(keyspace, operation, sink);
     } else if (this.#window.isFull(keyspace, operation.slot) && sendsLargeValue(operation)) {
@@ -162,12 +173,6 @@ export class Coordinator {
     });
   };
 
-  /** Advances the HLC, so that a write supersedes everything that its client has seen (invariant 2). */
-  #advanceClock({ session }: KeyOperation): void {
-    const { clock, stamps } = this.#context;
-    if (session !== undefined && !clock.isTooFarAhead(session.afterStamp)) stamps.observe(session.afterStamp);
-  }
-
   /** Why this node must decline to coordinate the operation; undefined if it can coordinate. */
   declineReason({ durability, collections }: Keyspace, operation: KeyOperation): string | undefined {
     const { clock, actors, self } = this.#context;
@@ -208,6 +213,7 @@ export class Coordinator {
     this.#bulk.tick();
     this.#window.tick();
     this.#spaceWaits.tick();
+    this.vectorQueries.tick();
   }
 }
 

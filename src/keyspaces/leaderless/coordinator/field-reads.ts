@@ -3,15 +3,11 @@
  * fields that differ, and each is read like a key of its own.
  */
 
-import type { SessionRequirement } from '../../../commands/core/key-operation.ts';
 import { forEachLimit } from '../../../lib/for-each-limit.ts';
-import { nodeOfActor } from '../../../lib/identifier.ts';
 import { isSameDigest } from '../../crdt/field-buckets.ts';
-import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { OtherFields } from './field-comparisons.ts';
 import { type KeyRead, MOVED, type PendingRead, type ReadContinuation, type ReadResult } from './pending-read.ts';
 import type { ReadPurpose } from './read-quorum.ts';
-import { witnessesOf } from './session-guarantees.ts';
 
 /** The limit on concurrent field reads per key. */
 const MAX_FIELD_READS = 1_000;
@@ -25,14 +21,9 @@ export function recordDifferingFields(read: PendingRead, answer: OtherFields): v
   read.otherFields = [...read.otherFields.filter(({ peer }) => peer !== answer.peer), answer];
 }
 
-/**
- * Reads the fields, and completes the read with their first failure, or else with the result for the key itself.
- *
- * @param session from `sessionOfFields`.
- */
+/** Reads the fields, and completes the read with their first failure, or else with the result for the key itself. */
 export function readFields(
   read: PendingRead,
-  session: SessionRequirement | undefined,
   ofKey: ReadResult,
   fieldKeys: readonly Buffer[],
   readKey: (request: KeyRead, purpose: ReadPurpose, done: ReadContinuation) => void,
@@ -44,24 +35,10 @@ export function readFields(
   const readOne = (key: Buffer, next: () => void): void => {
     if (!keyspace.placement.ownsSlot(slot)) failure ??= MOVED;
     if (failure !== undefined) return next();
-    readKey({ slot, key, need: request.need, ...(session && { session }) }, purpose, ofField => {
+    readKey({ slot, key, need: request.need, witnesses: request.witnesses }, purpose, ofField => {
       if (ofField.status !== 'found') failure ??= ofField;
       next();
     });
   };
   forEachLimit(fieldKeys, MAX_FIELD_READS, readOne, () => done(failure ?? { ...ofKey, didFieldsDiffer: true }));
-}
-
-/** The session's requirement for each field: the processes that it relies on, and whose fields differ, must respond. */
-export function sessionOfFields(context: ReplicationContext, read: PendingRead): SessionRequirement | undefined {
-  const { session } = read.request;
-  if (session === undefined) return undefined;
-  const { minimum, holders } = session;
-  const differing = read.otherFields.map(({ peer }) => peer.name);
-  const witnesses = witnessesOf(context, read).filter(
-    actor =>
-      differing.includes(nodeOfActor(context.actors.nameOf(actor))) &&
-      (minimum !== undefined || holders.includes(actor)),
-  );
-  return { ...session, minimum: undefined, holders: witnesses };
 }

@@ -1,15 +1,15 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import { type KeyOperation, needsNoReplica, onThisClock } from '../../../commands/core/key-operation.ts';
+import { dependsOnData, type KeyOperation, needsNoReplica, onThisClock } from '../../../commands/core/key-operation.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { bytesTransferredIn } from '../../../lib/transfer-ms.ts';
 import { DetachedValue } from '../../../storage/operations/detached-value.ts';
 import { isFailure, type Outcome, type OutcomeSink, WRITTEN } from '../../../storage/operations/outcome.ts';
 import { MAX_EXPECTED, NO_RECORD } from '../../../storage/record-store.ts';
+import type { SlotVector } from '../../../storage/records/slot-vector.ts';
 import { type Declined, type Forward, maxReplyBytesOf } from '../../wire/forward-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { announceLargeValue } from '../keyspace/large-values.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
-import { versionSeenHere } from '../session-guarantees/seen-here.ts';
 import type { Coordinator } from './coordinator.ts';
 import type { FirstOwners } from './first-owners.ts';
 import { type Forwarder, NOT_SETTLED } from './forwarder.ts';
@@ -85,9 +85,11 @@ export class ForwardServer {
     return this.#firstOwners.isWilling && epoch === this.#context.epoch && !this.#firstOwners.awaits(from);
   }
 
-  #serve(from: Peer, keyspace: Keyspace, { id, operations, sentAtMs }: Forward, isRouted: boolean): void {
+  #serve(from: Peer, keyspace: Keyspace, message: Forward, isRouted: boolean): void {
     const context = this.#context;
-    const { clock, timers } = context;
+    const { clock, timers, stamps } = context;
+    const { id, operations, sentAtMs, afterStamp } = message;
+    if (afterStamp !== undefined && !clock.isTooFarAhead(afterStamp)) stamps.observe(afterStamp);
     // The extension is encoded as the size of a value that takes as long.
     const extendDeadline = (ms: number): void =>
       announceLargeValue(context, from, 'forward', id, bytesTransferredIn(ms));
@@ -96,9 +98,12 @@ export class ForwardServer {
     const entry = this.#served.add(served);
     const aheadMs = sentAtMs === undefined ? 0 : Math.floor(clock.wallMs()) - sentAtMs;
     const outcomes = new Array<Outcome>(operations.length).fill(WRITTEN);
+    const seen: (SlotVector | undefined)[] = [];
     const longMessages = context.longMessagesTo(from);
     let left = operations.length;
     const collect = (index: number, outcome: Outcome): void => {
+      if (afterStamp !== undefined && !isFailure(outcome))
+        seen[index] = outcome.seen ?? seenBy(context, keyspace, operations[index]!, sentAtMs === undefined);
       outcomes[index] = --left === 0 ? outcome : detached(outcome);
       if (left > 0) return;
       const followsLong = context.longMessagesTo(from) !== longMessages && mayBeReadEarly(keyspace, operations);
@@ -106,7 +111,7 @@ export class ForwardServer {
       else this.#served.remove(entry);
       if (operations.length === 1 && this.#forwarder.suitsOtherOwner(keyspace, operations[0]!, outcome))
         return this.#decline(from, id, { status: 'declined', reason: NO_DISK_SPACE });
-      this.#reply(from, id, outcomes, maxReplyBytesOf(operations.at(-1)!), isRouted, followsLong);
+      this.#reply(from, message, outcomes, seen, isRouted, followsLong);
     };
     const order: SlotOrder = new SlotOrder(operations, (index, hasWaited) => {
       if (hasWaited) timers.completed(startedMs);
@@ -115,58 +120,23 @@ export class ForwardServer {
         keyspace.store.prefetcher.lookAheadOfWrites(operations.slice(index).map(({ key }) => key));
       const operation = onThisClock(operations[index]!, aheadMs);
       if (this.#coordinator.trySetForPeer(keyspace, operation)) {
-        collect(index, operation.session === undefined ? WRITTEN : this.#outcomeOfLastSet());
+        collect(index, WRITTEN);
         return order.done(index);
       }
       const complete = (outcome: Outcome): void => {
-        this.#addSeen(keyspace, operation, outcome, withSeen => collect(index, withSeen));
+        collect(index, outcome);
         order.done(index);
       };
-      this.#run(keyspace, operation, index, { complete, extendDeadline });
+      this.#run(keyspace, operation, { complete, extendDeadline });
     });
     order.startAll();
   }
 
-  #run(keyspace: Keyspace, operation: KeyOperation, index: number, sink: OutcomeSink): void {
+  #run(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {
     const route = this.#firstOwners.routeOf(keyspace, operation);
     if (route === this.#context.here || (route === undefined && mayCoordinate(keyspace, operation)))
-      return this.#coordinator.run(keyspace, operation, sink);
-    // The session does not know yet what the operations before this one have written here.
-    const { session } = operation;
-    const holding = index > 0 &&
-      session && { session: { ...session, holders: [...session.holders, this.#context.self] } };
-    this.#forwarder.forward(keyspace, { ...operation, ...holding }, sink);
-  }
-
-  #outcomeOfLastSet(): Outcome {
-    const { self, stamps } = this.#context;
-    const version = { stamp: stamps.last, actor: self, expiryStamp: stamps.last, absentAtMs: Number.POSITIVE_INFINITY };
-    return { status: 'written', applied: true, before: undefined, seen: { version } };
-  }
-
-  /**
-   * Adds the version that the remote session has now seen: the local one, or a newer one. An outcome about fields waits
-   * until a second owner has them, so that the session can continue if this node fails.
-   */
-  #addSeen(keyspace: Keyspace, operation: KeyOperation, outcome: Outcome, done: (outcome: Outcome) => void): void {
-    const { slot, key, session } = operation;
-    if (session === undefined || isFailure(outcome) || outcome.seen !== undefined) return done(outcome);
-    const { fieldAcks } = this.#coordinator.writes;
-    const others = outcome.status === 'replied' ? outcome.otherKeys : undefined;
-    const versions = [{ key }, ...(others ?? [])].map(each => {
-      const version = versionSeenHere(this.#context, keyspace, slot, each.key) ?? keyspace.lastFlush.seen;
-      // The session need not track a version that all owners have.
-      return version !== undefined && version.expiryStamp > keyspace.syncWatermark.upTo ? version : undefined;
-    });
-    const confirm = (): void => {
-      const seen = versions.map(version => ({ version: version && fieldAcks.confirm(keyspace, slot, version) }));
-      const otherKeys = others?.map((other, i) => ({ key: other.key, seen: seen[i + 1]! }));
-      done({ ...outcome, seen: seen[0]!, ...(otherKeys && { otherKeys }) });
-    };
-    // A string that hid the fields may have expired since the read. Its value is valid only during this call.
-    const isString = outcome.status === 'read' && outcome.found !== undefined && outcome.found.type === undefined;
-    if (isString || versions.every(version => version?.fields === undefined)) confirm();
-    else fieldAcks.whenResponded(keyspace, slot, confirm);
+      this.#coordinator.run(keyspace, operation, sink);
+    else this.#forwarder.forward(keyspace, operation, sink);
   }
 
   /**
@@ -176,16 +146,17 @@ export class ForwardServer {
    */
   #reply(
     to: Peer,
-    id: number,
+    { id, operations, sentAtMs }: Forward,
     outcomes: readonly Outcome[],
-    maxBytes: number,
+    seen: readonly (SlotVector | undefined)[],
     isRouted: boolean,
     followsLong: boolean,
   ): void {
     const context = this.#context;
+    const maxBytes = maxReplyBytesOf(operations.at(-1)!);
     const length = lengthOf(outcomes.at(-1)!);
     announceLargeValue(context, to, 'forward', id, length <= maxBytes ? length : 0);
-    const encoded = context.forwardMessages.encodeReply({ id, outcomes }, maxBytes);
+    const encoded = context.forwardMessages.encodeReply({ id, outcomes }, maxBytes, seen, sentAtMs !== undefined);
     if (!isRouted || !context.sendBatched(to, encoded, followsLong)) this.#replies.send(to, encoded);
   }
 
@@ -212,6 +183,17 @@ export class ForwardServer {
       served.extendDeadline(Math.ceil(delayMs) + limits.resendAfterMs);
     });
   }
+}
+
+/** What the client has seen of the slot. @param isOfFormerRelease whether its node understands only holdings. */
+function seenBy(
+  { self }: ReplicationContext,
+  { vectors }: Keyspace,
+  operation: KeyOperation,
+  isOfFormerRelease: boolean,
+): SlotVector {
+  if (isOfFormerRelease) return [{ kind: 'holdings', actor: self, stamp: vectors.marks.now() }];
+  return dependsOnData(operation) ? vectors.of(operation.slot) : vectors.ownWrites(operation.slot);
 }
 
 function mayCoordinate({ placement, policy }: Keyspace, operation: KeyOperation): boolean {

@@ -2,10 +2,10 @@ import { MIN_HEDGE_DELAY_MS } from '../../../cluster/peers/latency.ts';
 import { maxRoundTripMs, type Peer } from '../../../cluster/peers/peer.ts';
 import {
   argumentCountOf,
+  dependsOnData,
   isAtLocalLevel,
   isWrite,
   type KeyOperation,
-  mayAwaitSession,
   needsLocalQuorum,
   needsNoReplica,
   valueBytesOf,
@@ -23,6 +23,7 @@ import {
   type OutcomeSink,
   outOfMemoryOn,
 } from '../../../storage/operations/outcome.ts';
+import { joinSlotVectors, NO_ENTRIES, type SlotVector } from '../../../storage/records/slot-vector.ts';
 import { forwardedFieldsMs } from '../../crdt/limits.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import { type Run, sinkOf } from '../../runs.ts';
@@ -45,6 +46,8 @@ interface PendingForward {
   readonly startedMs: number;
   /** The ring epoch whose candidates are tried. */
   readonly epoch: number;
+  /** Whether this node owned the slot at first. The session may then have seen whatever it has of the slot. */
+  readonly isFromOwner: boolean;
   coordinator: Peer;
   /** Bit i: candidate i has been tried. The replicas come first, then the fallback replicas. */
   tried: number;
@@ -176,6 +179,7 @@ export class Forwarder {
       sink,
       startedMs,
       epoch: this.#context.epoch,
+      isFromOwner: keyspace.placement.ownsSlot(operation.slot),
       coordinator,
       tried: declined,
       notRun: declined,
@@ -316,19 +320,17 @@ export class Forwarder {
     if (pending.coordinator !== coordinator) counters.resends++;
   }
 
-  #timeoutMsOf({ operation, operations, coordinator, transferMs, remoteMs }: PendingForward): number {
-    const { requestTimeoutMs, resendAfterMs, sessionTimeoutMs } = this.#context.limits;
-    const mayWait = operations.some(mayAwaitSession);
-    const sessionMs = mayWait ? sessionTimeoutMs : 0;
-    const distanceMs = coordinator.roundTripMs + (isAtLocalLevel(operation) && !mayWait ? 0 : remoteMs);
-    return Math.max(requestTimeoutMs, sessionMs) + resendAfterMs + transferMs + distanceMs;
+  #timeoutMsOf({ operation, coordinator, transferMs, remoteMs }: PendingForward): number {
+    const { requestTimeoutMs, resendAfterMs } = this.#context.limits;
+    const distanceMs = coordinator.roundTripMs + (isAtLocalLevel(operation) ? 0 : remoteMs);
+    return requestTimeoutMs + resendAfterMs + transferMs + distanceMs;
   }
 
   /** Sends the operation to the best candidate that has not been tried. */
   #sendToNext(pending: PendingForward, id: number): void {
     // The bits in `tried` refer to the candidates of an earlier epoch.
     if (pending.epoch !== this.#context.epoch) return this.#restart(pending, id);
-    const { keyspace, operation, operations } = pending;
+    const { keyspace, operation } = pending;
     const replicas = coordinatingReplicasOf(keyspace, operation);
     const nowMs = this.#context.clock.monotonicMs();
     pending.lastSentMs = nowMs;
@@ -344,7 +346,7 @@ export class Forwarder {
       pending.tried |= 1 << index;
       const candidate = candidates[index]!;
       if (candidate.isSelf) return this.#runHere(pending, id);
-      const message = this.#encode(id, operations);
+      const message = this.#encode(id, pending, candidate);
       if (pending.isRouted ? this.#context.sendBatched(candidate, message) : this.#context.send(candidate, message)) {
         pending.isWaiting = false;
         pending.coordinator = candidate;
@@ -370,16 +372,18 @@ export class Forwarder {
     this.#fail(id, pending, { status: 'unavailable', reason });
   }
 
-  #encode(id: number, operations: readonly KeyOperation[]): Encoded {
-    const { forwardMessages, self: actor, epoch, clock } = this.#context;
-    if (this.#context.clusterVersion() >= SINCE.forwardedRuns)
-      return forwardMessages.encodeForward({ id, actor, epoch, operations, sentAtMs: Math.floor(clock.wallMs()) });
-    return forwardMessages.encodeForward({
-      id,
-      actor,
-      epoch,
-      operations: [{ ...operations[0]!, deadlineMs: undefined }],
-    });
+  #encode(id: number, { keyspace, operations, isFromOwner }: PendingForward, to: Peer): Encoded {
+    const { forwardMessages, self: actor, epoch, clock, stamps } = this.#context;
+    const vectorOf = (operation: KeyOperation): SlotVector => {
+      const { slot, session = NO_ENTRIES } = operation;
+      return isFromOwner && dependsOnData(operation)
+        ? joinSlotVectors(keyspace.vectors.of(slot, to), session)
+        : session;
+    };
+    const afterStamp = keyspace.hasSessions ? stamps.last : undefined;
+    const sentAtMs = this.#context.clusterVersion() >= SINCE.forwardedRuns ? Math.floor(clock.wallMs()) : undefined;
+    const sent = sentAtMs === undefined ? [{ ...operations[0]!, deadlineMs: undefined }] : operations;
+    return forwardMessages.encodeForward({ id, actor, epoch, operations: sent, sentAtMs, afterStamp }, vectorOf);
   }
 
   /** Coordinates locally, as a fallback replica or because this node now owns the slot. */

@@ -3,6 +3,7 @@ import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { KeyOperation, ReadOperation } from '../../../commands/core/key-operation.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { fieldMapKeyOf } from '../../../lib/field-key.ts';
+import { nodeOfActor } from '../../../lib/identifier.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
 import {
@@ -22,7 +23,7 @@ import type { Keyspace } from '../keyspace/keyspace.ts';
 import { applyForReader, type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/replication-context.ts';
 import { BatchedReads, type ClientRead } from './batched-reads.ts';
 import { FieldComparisons, type OtherFields } from './field-comparisons.ts';
-import { readFields, recordDifferingFields, sessionOfFields } from './field-reads.ts';
+import { readFields, recordDifferingFields } from './field-reads.ts';
 import type { FirstOwners } from './first-owners.ts';
 import {
   beginQuorum,
@@ -37,13 +38,12 @@ import {
 import { hasResponded, type ReadDecision, type ReadPurpose } from './read-quorum.ts';
 import { ReadRepair } from './read-repair.ts';
 import { isPreferredReplica, rebuildAdvice } from './replica-selection.ts';
-import { SessionGuarantees } from './session-guarantees.ts';
 import type { WriteCoordinator } from './write-coordinator.ts';
 
 /** Forwards an operation that has had no effect yet to a node that may run it. */
 export type ForwardOperation = (keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink) => void;
 
-/** `behind-session`: R owners have responded, but the client's session has seen a newer version. */
+/** `behind-session`: R owners have responded, but a witness for the client's session has not. */
 type ReadState = ReadDecision | 'behind-session';
 
 const ALL = Number.POSITIVE_INFINITY;
@@ -57,9 +57,8 @@ const FOUND: ReadResult = { status: 'found', reason: '', everyReplicaResponded: 
  * enough replicas have responded. `ReadRepair` then updates the stale ones.
  *
  * It queries only as many replicas as it needs, and skips slow ones. When a response is late, it queries the others too
- * (a hedged request, or speculative retry). `ReadQuorum` decides when the responses suffice, and `SessionGuarantees` when
- * they satisfy the client's session. At a local level, other regions are queried only for the session's sake, or at
- * `local-one` if no owner in this region can respond.
+ * (a hedged request, or speculative retry). `ReadQuorum` decides when the responses suffice. A session's witnesses must
+ * respond too. At a local level, other regions are queried only for the session's sake, or at `local-one` if no owner in this region can respond.
  */
 export class ReadCoordinator {
   readonly #context: ReplicationContext;
@@ -68,7 +67,6 @@ export class ReadCoordinator {
   readonly #repair: ReadRepair;
   readonly #firstOwners: FirstOwners;
   readonly #forward: ForwardOperation;
-  readonly #sessions: SessionGuarantees;
   readonly batched: BatchedReads;
   readonly comparisons: FieldComparisons;
 
@@ -82,7 +80,6 @@ export class ReadCoordinator {
     this.#forward = forward;
     this.#context = context;
     this.#repair = new ReadRepair(context, writes, (read, reason) => this.#readAgain(read, reason));
-    this.#sessions = new SessionGuarantees(context);
     this.comparisons = new FieldComparisons(context);
     this.batched = new BatchedReads(context, (read, startedMs) => this.#readUnbatched(read, startedMs));
     this.#pending = new DeadlineQueue(firstOperationId(context));
@@ -94,12 +91,11 @@ export class ReadCoordinator {
 
   /** Reads for a client, or forwards the read if its slot moves away. */
   readFor(keyspace: Keyspace, operation: ReadOperation, sink: OutcomeSink): void {
-    const { slot, key, need } = operation;
-    if (keyspace.canReadLocally(slot) && keyspace.placement.needOf(need) === 1) {
+    const { slot, key, need, witnesses } = operation;
+    if (witnesses === undefined && keyspace.canReadLocally(slot) && keyspace.placement.needOf(need) === 1) {
       // Most reads of an MGET need no more than this node's store.
       const found = this.liveHere(keyspace, slot, key);
-      if (found !== undefined && this.#sessions.isSatisfiedLocally(keyspace, operation))
-        return sink.complete({ status: 'read', found });
+      if (found !== undefined) return sink.complete({ status: 'read', found });
     }
     const read = { keyspace, operation, sink };
     if (operation.unconfirmedSinceMs !== undefined) this.#readUnbatched(read, operation.unconfirmedSinceMs);
@@ -187,7 +183,7 @@ export class ReadCoordinator {
   #isDecidedLocally(request: KeyRead, here: LocalRecordView): boolean {
     const { keyspace, slot } = here;
     if (keyspace.placement.needOf(request.need) !== 1 || keyspace.rebuild.isPending(slot)) return false;
-    return !here.isUnknown && !here.isPrematurelyExpired && this.#sessions.isSatisfiedLocally(keyspace, request);
+    return !here.isUnknown && !here.isPrematurelyExpired && request.witnesses === undefined;
   }
 
   onReadReply(from: Peer, reply: ReplicaReadReply): void {
@@ -242,7 +238,6 @@ export class ReadCoordinator {
     const { clock, limits, counters, timers } = this.#context;
     const nowMs = clock.monotonicMs();
     this.#pending.forEachOlderThan(nowMs, limits.resendAfterMs, (read, id) => {
-      // The missing version may have arrived as a write, or in the response to another read.
       const state = this.#stateOf(read, true);
       if (state === 'decided') timers.completed(read.startedMs);
       const waitedMs = timers.waitedMs(read.startedMs, nowMs);
@@ -251,8 +246,6 @@ export class ReadCoordinator {
       for (const owner of read.quorum.owners) if (!hasResponded(owner)) this.#firstOwners.expectResponse(owner.peer);
       const silentMs = Math.min(waitedMs, nowMs - read.lastSentMs);
       if (silentMs < limits.resendAfterMs + read.transferMs + read.roundTripMs) return;
-      // The others may have the version by now.
-      if (state === 'behind-session') read.quorum.resetResponses();
       for (const owner of read.quorum.owners) owner.isQueried = hasResponded(owner) || owner.isSending === true;
       if (this.#query(read, id, ALL, state) > 0) counters.resends++;
     });
@@ -269,14 +262,21 @@ export class ReadCoordinator {
   #stateOf(read: PendingRead, isOverdue = false): ReadState {
     const decision = read.quorum.decide(read.purpose, read.here);
     const mayEnd = decision === 'decided' || (decision === 'inconclusive' && isOverdue);
-    return mayEnd && this.#sessions.awaitedBy(read) !== undefined ? 'behind-session' : decision;
+    return mayEnd && this.#silentWitnessOf(read) !== undefined ? 'behind-session' : decision;
+  }
+
+  /** The response of a later process of its node does not count. */
+  #silentWitnessOf({ request, quorum }: PendingRead): string | undefined {
+    const { actors, processes } = this.#context;
+    const hasAnswered = (name: string): boolean =>
+      quorum.owners.some(owner => hasResponded(owner) && processes.actorOf(owner.peer.name) === name);
+    return request.witnesses?.map(actor => actors.nameOf(actor)).find(name => !hasAnswered(name));
   }
 
   #timeoutMsOf(read: PendingRead, state: ReadState): number {
     const { requestTimeoutMs, sessionTimeoutMs } = this.#context.limits;
     const remoteMs = ROUND_TRIPS_PER_STEP * read.roundTripMs;
-    if (state !== 'behind-session') return requestTimeoutMs + remoteMs + read.transferMs;
-    return (this.#sessions.isLost(read) ? 0 : sessionTimeoutMs + remoteMs) + read.transferMs;
+    return (state === 'behind-session' ? sessionTimeoutMs : requestTimeoutMs) + remoteMs + read.transferMs;
   }
 
   /** Queries the best `count` owners that have not been queried. @returns the number of requests sent. */
@@ -326,8 +326,10 @@ export class ReadCoordinator {
       case 'decided':
       case 'inconclusive':
         return this.#finish(read);
-      case 'behind-session':
-        return read.done({ status: 'stale', reason: this.#sessions.reasonOf(read), everyReplicaResponded: false });
+      case 'behind-session': {
+        const reason = `this session has seen data on ${nodeOfActor(this.#silentWitnessOf(read)!)}, which does not answer`;
+        return read.done({ status: 'stale', reason, everyReplicaResponded: false });
+      }
       case 'below-quorum': {
         const { counted, need } = read.quorum;
         const waited = milliseconds(this.#timeoutMsOf(read, state));
@@ -357,9 +359,7 @@ export class ReadCoordinator {
   #readFields(read: PendingRead, result: ReadResult, readsMap = true): void {
     const { here, request, otherFields } = read;
     const { keyspace, slot, key } = here;
-    // From now on the session relies on this node, which therefore needs all that the session has seen.
-    const session = sessionOfFields(this.#context, read);
-    const wanted = session === undefined ? request.fields : 'all';
+    const wanted = request.fields;
     const done: ReadContinuation = ofFields => {
       // A promoted map may have brought fields whose records the replica has deleted since.
       if (readsMap && ofFields.status === 'found' && keyspace.store.fieldMaps.hasPromoted(slot, key))
@@ -372,7 +372,7 @@ export class ReadCoordinator {
     this.comparisons.find(keyspace, key, wanted, otherFields, fieldKeys => {
       if (typeof fieldKeys === 'string') return this.#readAgain(read, fieldKeys);
       const recordKeys = readsMap ? [fieldMapKeyOf(key), ...fieldKeys] : fieldKeys;
-      readFields({ ...read, done }, session, result, recordKeys, (field, purpose, next) =>
+      readFields({ ...read, done }, result, recordKeys, (field, purpose, next) =>
         this.read(keyspace, field, purpose, next),
       );
     });

@@ -30,8 +30,7 @@ export interface Owner {
   isQueried: boolean;
   /** Whether it has announced a large value. A second request would only queue a second copy. */
   isSending?: boolean;
-  /** `was-rebuilding`: the owner must respond again, and this read will not treat it as complete. */
-  response: ReplicaState | 'none' | 'was-rebuilding';
+  response: ReplicaState | 'none';
   /** The version that it has reported. */
   held: KnownVersion | undefined;
 }
@@ -97,7 +96,7 @@ export class ReadQuorum {
 
   add(owner: Owner, response: ReplicaState, held: KnownVersion | undefined): void {
     if (response !== 'rebuilding' && this.counts(owner)) this.#counted++;
-    owner.response = owner.response === 'was-rebuilding' ? 'rebuilding' : response;
+    owner.response = response;
     owner.held = held;
     if (owner.isSending) owner.isSending = false;
   }
@@ -122,14 +121,6 @@ export class ReadQuorum {
     }
   }
 
-  /** Makes the other owners respond again. R stays reached. */
-  resetResponses(): void {
-    for (const owner of this.owners) {
-      if (owner.peer.isSelf || !hasResponded(owner)) continue;
-      owner.response = isComplete(owner) ? 'none' : 'was-rebuilding';
-    }
-  }
-
   /** The other owners that have reported another version than the newest, or none. */
   staleOwners(newest: KnownVersion): readonly Owner[] {
     return this.owners.filter(owner => !owner.peer.isSelf && hasResponded(owner) && !isSameVersion(newest, owner.held));
@@ -145,9 +136,9 @@ export class ReadQuorum {
 }
 
 export function hasResponded({ response }: Owner): boolean {
-  return response !== 'none' && response !== 'was-rebuilding';
+  return response !== 'none';
 }
 
-export function isComplete({ response }: Owner): boolean {
+function isComplete({ response }: Owner): boolean {
   return response === 'complete';
 }

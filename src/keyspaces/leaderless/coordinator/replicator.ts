@@ -1,6 +1,7 @@
+import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../../cluster/clocks/vector-clock.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import { clientKeyOf, isFieldKey } from '../../../lib/field-key.ts';
+import { clientKeyOf, isFieldKey, isFieldMapKey } from '../../../lib/field-key.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { Merge, Mutation } from '../../../storage/operations/mutation.ts';
@@ -50,7 +51,9 @@ export class Replicator {
     const stamp = stamps.next(clock.stampMs());
     const ref = store.putValue(slot, hash, key, value, stamp, self, NEVER);
     if (keyspace.isSoleReplica) return;
-    this.replicateWithoutWaiting(keyspace, slot, key, recordOfSet(store, ref, { actor: self, stamp }, value, NEVER));
+    const previous = keyspace.vectors.wrote(slot, stamp);
+    const record = recordOfSet(store, ref, { actor: self, stamp }, value, NEVER, previous);
+    this.replicateWithoutWaiting(keyspace, slot, key, record);
   }
 
   /** Evicts live records. Like a write at W = 1 it is not acknowledged: hints and anti-entropy repair a loss. */
@@ -86,9 +89,12 @@ export class Replicator {
     mutation: Mutation | Merge,
   ): StoredRecord {
     const { clock, stamps, self } = this.#context;
-    const { placement } = keyspace;
+    const { placement, vectors } = keyspace;
     if (mutation.kind === 'merge') {
       mergeRecreated(keyspace.store, slot, hash, key, mutation.record);
+      // A field map has a new dot. The second round of an overwrite has none.
+      if (isFieldMapKey(key)) return withPrevious(mutation.record, vectors.wrote(slot, mutation.record.dot.stamp));
+      vectors.repaired(slot);
       return mutation.record;
     }
     if (isFieldKey(key)) keyspace.store.fieldMaps.promote(slot, clientKeyOf(key));
@@ -96,10 +102,11 @@ export class Replicator {
     const store = keyspace.storeOf(slot);
     const ref = storeMutation(store, slot, hash, key, mutation, stamp, self, clock);
     const dot = { actor: self, stamp };
+    const previous = vectors.wrote(slot, stamp);
     const record =
       mutation.kind === 'set'
-        ? recordOfSet(store, ref, dot, mutation.value, mutation.expiry as number)
-        : store.records.read(ref);
+        ? recordOfSet(store, ref, dot, mutation.value, mutation.expiry as number, previous)
+        : withPrevious(store.records.read(ref), previous);
     if (!placement.isWrittenHere(slot)) this.#hints.keep(keyspace, slot, hash, stamp, placement.writersOf(slot));
     return record;
   }
@@ -181,7 +188,15 @@ function recordOfSet(
   dot: Dot,
   value: Uint8Array,
   atMs: number,
+  previous: Stamp | undefined,
 ): StoredRecord {
   const expiry = atMs === NEVER ? undefined : { dot, atMs };
-  return { dot, value, vector: records.vectorOf(ref), expiry, counter: records.counterOf(ref) };
+  return { dot, value, vector: records.vectorOf(ref), expiry, counter: records.counterOf(ref), previous };
+}
+
+function withPrevious(
+  { dot, value, vector, expiry, counter }: StoredRecord,
+  previous: Stamp | undefined,
+): StoredRecord {
+  return { dot, value, vector, expiry, counter, previous };
 }

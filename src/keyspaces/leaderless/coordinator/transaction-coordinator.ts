@@ -106,9 +106,9 @@ export class TransactionCoordinator {
     };
     if (operation.kind === 'write') return this.#readMutated(keyspace, operation, sink, done);
     if (operation.call === undefined) return this.#readAll(keyspace, operation, first, done);
-    const { slot, key, readNeed: need, session, call: fields } = operation;
-    if (operation.isWrite) this.#read(keyspace, { slot, key, need, session, fields }, 'value', done);
-    else this.#parts.reads.readCollection(keyspace, { slot, key, need, session, fields }, done);
+    const { slot, key, readNeed: need, witnesses, call: fields } = operation;
+    if (operation.isWrite) this.#read(keyspace, { slot, key, need, witnesses, fields }, 'value', done);
+    else this.#parts.reads.readCollection(keyspace, { slot, key, need, witnesses, fields }, done);
   }
 
   /** Whether the write is a plain `SET` that need not read first. */
@@ -147,12 +147,12 @@ export class TransactionCoordinator {
     // A plain `SET` must observe what W replicas have, and returns nothing that its session depends on.
     const isPlain = !needsRead(mutation);
     const need = isPlain ? operation.need : operation.readNeed;
-    const session = isPlain ? undefined : operation.session;
+    const witnesses = isPlain ? undefined : operation.witnesses;
     const fields = this.#keepsFields(operation) ? undefined : 'all';
     // The read is slow too if a replica lacks many of the fields.
     if (fields === 'all') sink.extendDeadline?.(forwardedFieldsMs(keyspace.collections.fieldCount(slot, key)));
     const purpose = mutation.kind === 'delete' ? 'removal' : 'value';
-    this.#read(keyspace, { slot, key, need, session, fields }, purpose, done);
+    this.#read(keyspace, { slot, key, need, witnesses, fields }, purpose, done);
   }
 
   /** `EXPIRE` deletes the fields too if its time has passed when the read completes. */
@@ -163,25 +163,21 @@ export class TransactionCoordinator {
   }
 
   #readAll(keyspace: Keyspace, operation: SlotTransaction, first: number, done: ReadsDone): void {
-    const { slot, keys, minimums, need, readNeed, session, discardedRuns } = operation;
+    const { slot, keys, need, readNeed, witnesses } = operation;
     const overwritten = overwrittenKeysOf(operation);
     const isBlind = keyspace.placement.needOf(need) === 1 && !this.#delaysBlindWrite(keyspace, operation);
-    // The session's versions of undeclared keys are unknown here, and any owner may be the only one that has them.
-    const purpose = discardedRuns !== undefined && session !== undefined ? 'newest' : 'value';
     let failure: ReadResult | undefined;
-    const readKey = ([i, key]: readonly [number, Buffer], next: () => void): void => {
+    const readKey = (key: Buffer, next: () => void): void => {
       const isOverwritten = overwritten.has(keyName(key));
       if (failure !== undefined || !keyspace.placement.ownsSlot(slot) || (isOverwritten && isBlind)) return next();
       // Like a plain `SET`, an overwrite must follow what W replicas have, and does not depend on the session.
-      const level = isOverwritten
-        ? { need }
-        : { need: readNeed, session: session && { ...session, minimum: minimums?.[i] } };
-      this.#read(keyspace, { slot, key, fields: 'all', ...level }, purpose, result => {
+      const level = isOverwritten ? { need } : { need: readNeed, witnesses };
+      this.#read(keyspace, { slot, key, fields: 'all', ...level }, 'value', result => {
         if (result.status !== 'found') failure ??= result;
         next();
       });
     };
-    forEachLimit([...keys.entries()].slice(first), MAX_KEYS_OF_TRANSACTION, readKey, () => done(failure));
+    forEachLimit(keys.slice(first), MAX_KEYS_OF_TRANSACTION, readKey, () => done(failure));
   }
 
   /** While this node may lack acknowledged writes, a read that precedes a decision waits for the other owners. */
@@ -259,23 +255,18 @@ export class TransactionCoordinator {
   /** Discards the run of a script that has accessed keys which it did not declare, and starts over with those. */
   #hasUnreadKeys(pending: Pending<SlotTransaction>, effect: Effect): boolean {
     const { keyspace, operation, sink } = pending;
-    const { slot, keys, minimums, discardedRuns = 0 } = operation;
+    const { slot, keys, witnesses, discardedRuns = 0 } = operation;
     const unread = keyspace.isSoleReplica ? [] : undeclaredKeysOf(operation, effect.outcome);
     if (unread.length === 0) return false;
     if (discardedRuns >= MAX_DISCARDED_RUNS) {
-      if (this.#parts.catchUp.ownersToRead(keyspace, slot) === 'none') return false;
+      if (witnesses === undefined && this.#parts.catchUp.ownersToRead(keyspace, slot) === 'none') return false;
       effect.discard();
       sink.complete({ status: 'unavailable', reason: UNREAD_KEYS });
       return true;
     }
     sink.extendDeadline?.((discardedRuns + 1) * this.#context.limits.requestTimeoutMs);
     // The operation keeps what is known: after a long run, it waits for a new term and starts over.
-    const declared = {
-      ...operation,
-      keys: [...keys, ...unread],
-      ...(minimums && { minimums: [...minimums, ...unread.map(() => undefined)] }),
-      discardedRuns: discardedRuns + 1,
-    };
+    const declared = { ...operation, keys: [...keys, ...unread], discardedRuns: discardedRuns + 1 };
     if (this.#isTooLate({ ...pending, operation: declared }, effect)) return true;
     effect.discard();
     this.run(keyspace, declared, sink, keys.length);
@@ -339,7 +330,7 @@ function readsQuorum({ policy, placement }: Keyspace, level: ReplicaCount): bool
 function undeclaredKeysOf({ keys }: SlotTransaction, outcome: Outcome): readonly Buffer[] {
   if (outcome.status !== 'replied' || outcome.otherKeys === undefined) return [];
   const declared = new Set(keys.map(key => keyName(key)));
-  return outcome.otherKeys.flatMap(({ key }) => (declared.has(keyName(key)) ? [] : asBuffer(key)));
+  return outcome.otherKeys.flatMap(key => (declared.has(keyName(key)) ? [] : asBuffer(key)));
 }
 
 /** A new expiry is sent with its value. */

@@ -2,7 +2,6 @@ import { NO_STAMP, type Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { assert } from '../../../lib/assert.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
-import { isFieldKey } from '../../../lib/field-key.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import { bytesToAdmit, bytesToStore, type Merge, type Mutation } from '../../../storage/operations/mutation.ts';
@@ -27,7 +26,6 @@ import { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { WriteQuorum } from '../keyspace/write-quorum.ts';
-import { FieldAcks } from './field-acks.ts';
 import { bytesWithPromotions, writesOf } from './map-writes.ts';
 import { PendingWrite } from './pending-write.ts';
 import { RecentWrites } from './recent-writes.ts';
@@ -51,7 +49,6 @@ export type DeleteHiddenFields = (write: PendingWrite, fieldsStamp: Stamp) => vo
  * acknowledged, or from hints if it fails.
  */
 export class WriteCoordinator {
-  readonly fieldAcks: FieldAcks;
   readonly #context: ReplicationContext;
   readonly #replicator: Replicator;
   readonly #admission: WriteAdmission;
@@ -71,7 +68,6 @@ export class WriteCoordinator {
     this.#replicator = replicator;
     this.#recent = new RecentWrites(context.self);
     this.#fallbacks = new SloppyQuorum(context);
-    this.fieldAcks = new FieldAcks(context);
     this.#pending = new DeadlineQueue(firstOperationId(context));
     this.#admission = new WriteAdmission(context, hints, this.#fallbacks, this.#pending);
   }
@@ -203,13 +199,10 @@ export class WriteCoordinator {
     if (mutation.kind === 'expire') delta = this.#replicator.unchanged(record);
     const quorum = keyspace.writeQuorum(slot, need);
     if (keyspace.durability.mayAcknowledge) this.#addOwn(quorum, keyspace, slot);
-    // Sessions must know whether a second owner has a field, even if the client does not wait for that.
-    const wantsCopy = isFieldKey(key) && keyspace.hasSessions;
     if (quorum.reached) {
-      const id = wantsCopy || (record.value?.length ?? 0) >= LARGE_BYTES ? this.#pending.takeId() : 0;
+      const id = (record.value?.length ?? 0) >= LARGE_BYTES ? this.#pending.takeId() : 0;
       this.#replicator.replicateWithoutWaiting(keyspace, slot, key, record, id, delta);
       if (id !== 0) this.#context.timers.writeStarted(id);
-      if (wantsCopy) this.fieldAcks.expect(id, keyspace, slot, stampOf(record));
       return sink.complete(outcome);
     }
     this.#context.counters.quorumWrites++;
@@ -219,7 +212,6 @@ export class WriteCoordinator {
     write.fallbacks = this.#fallbacks.missing(keyspace, slot, quorum.need);
     const id = this.#begin(write, 0, extraMs);
     this.#recent.started(record, id);
-    if (wantsCopy) this.fieldAcks.expect(id, keyspace, slot, stampOf(record));
   }
 
   /** A write quorum of `need` per replica set, with this node and the `holders` already counted. */
@@ -302,7 +294,6 @@ export class WriteCoordinator {
 
   onReplicated(from: Peer, message: Replicated): void {
     this.#replicator.window.acknowledged(from, message.id);
-    this.fieldAcks.acknowledged(from, message.id);
     const write = this.#pending.get(message.id);
     if (this.#context.clock.isTooFarAhead(message.stamp)) return;
     this.#context.stamps.observe(message.stamp);
@@ -382,7 +373,6 @@ export class WriteCoordinator {
       if (this.#mayUseFallbacks(write)) write.fallbacks += attempt.quorum.missing;
       this.#send(write, id);
     });
-    this.fieldAcks.tick();
   }
 
   #acknowledge(write: PendingWrite, id: number): void {
@@ -466,8 +456,6 @@ export class WriteCoordinator {
     assert(mutation.kind !== 'add', 'Cannot restamp an increment: it would count twice');
     const record = this.#replicator.storeLocally(keyspace, slot, keyspace.store.hashOf(key), key, mutation);
     assert(stampOf(record) > stampOf(write.attempt.record), 'Cannot restamp: the HLC did not advance (invariant 2)');
-    // The responses that were tracked refer to the former timestamp.
-    if (isFieldKey(key)) keyspace.unshared.add(slot, stampOf(record));
     const former = write.attempt;
     const { quorum } = former;
     quorum.restart();

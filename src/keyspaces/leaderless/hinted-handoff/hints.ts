@@ -384,7 +384,7 @@ export class Hints {
     }
     for (const { key, record } of recordsUnder(keyspace.fallbackStore, slot, [hash])) {
       mergeRecreated(keyspace.store, slot, hash, key, record);
-      keyspace.syncWatermark.arrived(record.dot.stamp);
+      keyspace.vectors.repaired(slot);
       keyspace.fallbackStore.remove(slot, hash, key);
     }
   }

@@ -1,6 +1,5 @@
 import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
-import type { SeenVersion } from '../../../storage/records/seen-version.ts';
-import { isSameVersion, type KnownVersion, newestStampOf } from '../../../storage/records/versions.ts';
+import { isSameVersion, type KnownVersion } from '../../../storage/records/versions.ts';
 
 /**
  * The tombstones that this replica has recently garbage collected.
@@ -36,13 +35,6 @@ export class CollectedTombstones {
   has(slot: number, hash: number, version: KnownVersion): boolean {
     const known = this.#versions.get(idOf(slot, hash));
     return known !== undefined && isSameVersion(known, version);
-  }
-
-  /** Whether this version of the key is known to have been deleted, or to have expired, which keeps its timestamp. */
-  supersedes(slot: number, hash: number, { stamp, expiryStamp }: SeenVersion): boolean {
-    const known = this.#versions.get(idOf(slot, hash));
-    if (known === undefined) return false;
-    return known.dot.stamp > stamp || (known.dot.stamp === stamp && newestStampOf(known) >= expiryStamp);
   }
 }
 

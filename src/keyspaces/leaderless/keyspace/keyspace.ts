@@ -25,12 +25,12 @@ import type { RecordEvictor } from '../../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import { hasTooManyTombstones } from '../../tombstone-limit.ts';
 import type { Transactions } from '../../transactions/transactions.ts';
+import type { SlotVectors } from '../sessions/slot-vectors.ts';
 import { CollectedTombstones } from './collected-tombstones.ts';
 import { EarlierTotals } from './earlier-totals.ts';
 import { LastFlush } from './last-flush.ts';
 import { type Merged, SlotMerges } from './slot-merges.ts';
 import { SlotReads } from './slot-reads.ts';
-import { SyncWatermark, UnsharedSlots } from './sync-watermark.ts';
 import { type OtherReplicaSet, WriteQuorum } from './write-quorum.ts';
 
 /** How many collected tombstones are remembered. They take a few MB at most. */
@@ -84,9 +84,8 @@ export class Keyspace {
    */
   readonly mayHaveUnownedRecords = new SlotSet();
   readonly reads = new SlotReads();
-  /** The timestamp up to which the other owners have everything that this node has. */
-  readonly syncWatermark = new SyncWatermark<object>();
-  readonly unshared = new UnsharedSlots(this.syncWatermark);
+  /** Whether this process has started without all of the node's data. */
+  hasLostData = false;
   /** The versions that lost against concurrent ones. */
   readonly conflicts: ConflictJournal;
   readonly collected = new CollectedTombstones(COLLECTED_REMEMBERED);
@@ -97,6 +96,7 @@ export class Keyspace {
   /** The engine sets these at once. */
   evictor!: RecordEvictor;
   transactions!: Transactions;
+  vectors!: SlotVectors;
   #placement: Placement;
   /** How complete the data of the rebuilding slots was; undefined if more than the tail was missing. */
   #found: Completeness | undefined;
@@ -237,6 +237,7 @@ export class Keyspace {
    */
   beginRebuild(found?: Completeness): void {
     this.#found = found;
+    this.hasLostData = true;
     for (let slot = 0; slot < SLOT_COUNT; slot++) if (this.placement.ownsSlot(slot)) this.rebuild.begin(slot);
   }
 

@@ -1,7 +1,6 @@
 import { NO_STAMP } from '../../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../../cluster/clocks/vector-clock.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import type { SeenVersion } from '../../../storage/records/seen-version.ts';
 
 /** Per peer. More than the requests that it has in flight, which it retransmits if their responses are dropped. */
 const MAX_WAITING = 64;
@@ -12,7 +11,6 @@ const MAX_WAITING = 64;
  */
 export class LastFlush {
   #dot: Dot | undefined;
-  #seen: SeenVersion | undefined;
   /** The latest flush that each member has confirmed, including this node. */
   readonly #confirmed = new Map<Peer, number>();
   /** The actions that wait for each member to confirm a flush, oldest first. */
@@ -25,12 +23,6 @@ export class LastFlush {
 
   set(dot: Dot): void {
     this.#dot = dot;
-    this.#seen = { ...dot, expiryStamp: dot.stamp, absentAtMs: 0 };
-  }
-
-  /** The version that a session observes for a key without a record: the flush acts as its tombstone. */
-  get seen(): SeenVersion | undefined {
-    return this.#seen;
   }
 
   /** Whether the member has durably confirmed this flush or a later one. */

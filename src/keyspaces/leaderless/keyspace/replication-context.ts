@@ -131,12 +131,9 @@ export function applyForReader(
   const store = keyspace.storeOf(slot);
   if (!isFieldKey(key)) keyspace.earlierTotals.willMerge(store, slot, hash, key, record);
   const outcome = mergeRecreated(store, slot, hash, key, record);
-  if (outcome !== 'stored') return outcome;
-  context.heldVersions.add(record.counter?.base ?? record.dot, context.stamps.last);
-  keyspace.syncWatermark.arrived(record.dot.stamp);
-  // A former owner hands off its records to a single owner, and drops them.
-  if (isFieldKey(key) && !keyspace.placement.writersOf(slot).includes(from))
-    keyspace.unshared.add(slot, stampOf(record));
+  // A `SET` that loses may still reset increments.
+  keyspace.vectors.merged(slot, record, outcome === 'stored' || (outcome === 'behind' && record.counter !== undefined));
+  if (outcome === 'stored') context.heldVersions.add(record.counter?.base ?? record.dot, context.stamps.last);
   return outcome;
 }
 

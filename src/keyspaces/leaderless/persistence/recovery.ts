@@ -1,11 +1,9 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { MalformedMessageError } from '../../../lib/byte-reader.ts';
-import { isFieldKey } from '../../../lib/field-key.ts';
 import type { Disk, DiskEntry, DiskFailure } from '../../../lib/ports/disk.ts';
 import { DiskTable } from '../../../lib/ports/disk-tables.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { mergeRecreated } from '../../../storage/records/recreated-keys.ts';
-import { stampOf } from '../../../storage/records/versions.ts';
 import type { Recovered } from '../../engine-storage.ts';
 import { RecordReader, RecordTable } from '../../record-table.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';
@@ -114,8 +112,7 @@ export class Recovery {
     const record = this.#reader.recordToStore(found.bytes, found.valueAt, found.end);
     this.#observe(record.dot.stamp, record.expiry?.dot.stamp);
     keyspace.store.merge(slot, keyspace.store.hashOf(key), key, record);
-    // The previous process may not have replicated it to another owner.
-    if (isFieldKey(key)) keyspace.unshared.add(slot, stampOf(record));
+    keyspace.vectors.repaired(slot);
     this.#records++;
   }
 
@@ -135,6 +132,7 @@ export class Recovery {
     }
     // This node became an owner of the slot, but stopped before it had moved the fallback record to its own records.
     mergeRecreated(keyspace.store, slot, hash, key, record);
+    keyspace.vectors.repaired(slot);
     const merged = keyspace.store.records.read(keyspace.store.find(slot, hash, key));
     new RecordTable(this.#disk, DiskTable.record, db, this.#context.actors).recordStored(slot, key, merged);
     this.#disk.delete(found.key);

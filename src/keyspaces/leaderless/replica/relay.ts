@@ -1,7 +1,7 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { NO_RECORD } from '../../../storage/record-store.ts';
 import type { StoredRecord } from '../../../storage/records/record.ts';
-import { stampOf } from '../../../storage/records/versions.ts';
+import { isVersion, stampOf, storedVersionOf } from '../../../storage/records/versions.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
@@ -36,12 +36,13 @@ export class Relay {
    * Passes on a write that this node has merged as the relay. It sends the stored version, not the one that it has
    * received: a delivery barrier covers the coordinator's link to this node, but not a second hop.
    */
-  passOn(keyspace: Keyspace, slot: number, key: Uint8Array): void {
+  passOn(keyspace: Keyspace, slot: number, key: Uint8Array, received: StoredRecord): void {
     const { store, placement, db } = keyspace;
     const ref = store.find(slot, store.hashOf(key), key);
     if (ref === NO_RECORD) return;
     const { messages, epoch, sendBatched } = this.#context;
-    const message = messages.encodeReplicate(0, epoch, db, key, store.records.read(ref));
+    const previous = isVersion(received, storedVersionOf(store, ref)) ? received.previous : undefined;
+    const message = messages.encodeReplicate(0, epoch, db, key, { ...store.records.read(ref), previous });
     for (const peer of placement.writersOf(slot)) {
       if (peer.isSelf || peer.isRemote) continue;
       if (!sendBatched(peer, message) || !peer.reachable) this.#addHints([peer], keyspace, slot, key);

@@ -109,7 +109,7 @@ export class Replica {
     if (keyspace?.placement.acceptsWrites(slot, epoch) === true) {
       const outcome = applyRemoteRecord(this.#context, from, keyspace, slot, key, record);
       if (outcome === 'rejected') this.#relay.passOnRejected(keyspace, slot, key, record);
-      else this.#relay.passOn(keyspace, slot, key);
+      else this.#relay.passOn(keyspace, slot, key, record);
     } else if (this.#isOfFutureEpoch(message)) return false;
     else this.#context.counters.misdirected++;
     return true;

@@ -564,16 +564,18 @@ describe('A node that rebuilds its data', () => {
     network.plant('n1', 'k', 'v', 0);
     const stamp = network.node('n1').engine.context.stamps.last;
     network.node('n2').disk.refusal = 'MISCONF full';
-    network.advance(3 * ANTI_ENTROPY.intervalMs);
+    network.advance(ANTI_ENTROPY.intervalMs);
+    network.plant('n1', 'later', 'v', 0);
+    network.advance(2 * ANTI_ENTROPY.intervalMs);
     expect(network.sent.filter(between('n1', 'n2', 'syncOpen'))).not.toEqual([]);
     expect(network.sent.filter(between('n1', 'n2', 'replicate'))).toEqual([]);
     // So sessions must remember what they have seen of it.
-    const { syncWatermark: agreement } = network.keyspace('n1', 0);
-    expect(agreement.upTo).toBeLessThan(stamp);
+    const { marks } = network.keyspace('n1', 0).vectors;
+    expect(marks.sharedUpTo()).toBeLessThan(stamp);
     network.node('n2').disk.refusal = undefined;
     network.advance(3 * ANTI_ENTROPY.intervalMs);
     expect(network.valueAt('n2', 'k', 0)).toBe('v');
-    expect(agreement.upTo).toBeGreaterThanOrEqual(stamp);
+    expect(marks.sharedUpTo()).toBeGreaterThanOrEqual(stamp);
   });
 
   it('still has every acknowledged quorum write after all nodes were lost one after the other', SLOW, () => {

@@ -64,14 +64,6 @@ describe('A read quorum', () => {
     expect(quorumOf(need, ...answers).decide(purpose, MERGED[merged])).toBe(state);
   });
 
-  it('stays reached when the others have to respond again, and keeps distrusting one that was rebuilding', () => {
-    const quorum = quorumOf(2, 'complete', 'complete', 'rebuilding');
-    quorum.resetResponses();
-    expect(quorum.decide('newest', TOMBSTONE)).toBe('inconclusive');
-    for (const owner of quorum.owners.slice(1)) quorum.add(owner, 'complete', NEW);
-    expect(quorum.owners.map(({ response: answer }) => answer)).toEqual(['complete', 'complete', 'rebuilding']);
-  });
-
   it('distinguishes the owners that need a repair from the complete ones that hold the newest version', () => {
     const quorum = quorumOf(2, 'complete', 'complete', 'rebuilding', 'silent', 'silent', 'silent');
     quorum.add(quorum.owners[3]!, 'complete', OLD);

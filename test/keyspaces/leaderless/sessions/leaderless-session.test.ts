@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
-import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
-import { slotOf } from '../../../src/protocol/redis/slots.ts';
-import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
-import { type SimulatedClient, SimulatedCluster } from '../../../src/sim/index.ts';
-import { bytesOf } from '../../../src/storage/operations/detached-value.ts';
-import type { Outcome } from '../../../src/storage/operations/outcome.ts';
-import type { Client } from '../../node/linked-nodes.ts';
-import { SLOW } from '../../support/long.ts';
-import { CrdtNodes, plain } from '../crdt/crdt-nodes.ts';
-import { EVENTUAL, TestNetwork } from './test-network.ts';
+import { ANY_LENGTH } from '../../../../src/commands/core/key-operation.ts';
+import { MessageType } from '../../../../src/keyspaces/wire/message-type.ts';
+import { slotOf } from '../../../../src/protocol/redis/slots.ts';
+import { storedKeyspace } from '../../../../src/sim/checkers/stored-keyspace.ts';
+import { type SimulatedClient, SimulatedCluster } from '../../../../src/sim/index.ts';
+import { bytesOf } from '../../../../src/storage/operations/detached-value.ts';
+import type { Outcome } from '../../../../src/storage/operations/outcome.ts';
+import type { Client } from '../../../node/linked-nodes.ts';
+import { SLOW } from '../../../support/long.ts';
+import { CrdtNodes, plain } from '../../crdt/crdt-nodes.ts';
+import { EVENTUAL, TestNetwork } from '../test-network.ts';
 
 type Command = readonly [name: string, ...args: string[]];
 
@@ -37,7 +37,7 @@ function ownersOfK() {
   return { nodes, first, second, third };
 }
 
-/** Has the first owner of `k` serve more versions than a session tracks. */
+/** Has the first owner of `k` write a thousand other keys of its slot. */
 function keepBusy(client: Client): void {
   for (let i = 0; i < 1_000; i++) client.call(`APPEND {k}other${i} 1`);
 }
@@ -49,7 +49,7 @@ describe('a session in database 0', () => {
     expect(reader.call('GET', 'k')).toBe('new');
     const token = reader.call('COTERIE', 'SESSION') as string;
     expect(moved.call('COTERIE', 'SESSION', token)).toBe('OK');
-    expect(() => moved.call('GET', 'k')).toThrow(/^STALE .* n1 wrote it/);
+    expect(() => moved.call('GET', 'k')).toThrow(/^STALE this session has seen data on n1/);
     expect(other.call('GET', 'k')).toBe('old');
     cluster.mend('n1', 'n2');
     cluster.mend('n1', 'n3');
@@ -63,7 +63,7 @@ describe('a session in database 0', () => {
     expect(reader.call('FLUSHDB')).toBe('OK');
     expect(reader.call('GET', 'k')).toBeNull();
     expect(moved.call('COTERIE', 'SESSION', reader.call('COTERIE', 'SESSION') as string)).toBe('OK');
-    expect(() => moved.call('GET', 'k')).toThrow(/^STALE .* n1 wrote it/);
+    expect(() => moved.call('GET', 'k')).toThrow(/^STALE this session has seen data on n1/);
     expect(other.call('GET', 'k')).toBe('old');
     cluster.mend('n1', 'n2');
     cluster.mend('n1', 'n3');
@@ -134,7 +134,7 @@ describe('a session in database 0', () => {
     expect(client.call('COTERIE', 'SESSION', own)).toBe('OK');
   });
 
-  it('with more keys than it remembers misses none of them after the death of their node', () => {
+  it('with more slots than a token carries misses none of them after the death of their node', () => {
     const cluster = new SimulatedCluster({ nodes: 3, seed: 1 });
     const first = cluster.client('n1');
     for (let i = 0; i < 300; i++) first.call('SET', `k${i}`, `v${i}`);
@@ -146,7 +146,7 @@ describe('a session in database 0', () => {
     for (let i = 0; i < 300; i++) expect(moved.call('GET', `k${i}`)).toBe(`v${i}`);
   });
 
-  it('with more keys than it remembers is refused where they may be missing, and only there', SLOW, () => {
+  it('with more slots than a token carries is refused where they may be missing, and only there', SLOW, () => {
     const cluster = new SimulatedCluster({ nodes: 3, seed: 1 });
     cluster.client('n2').call('SET', 'k7', 'old');
     cluster.advance(100);
@@ -156,7 +156,7 @@ describe('a session in database 0', () => {
     for (let i = 0; i < 100; i++) first.call('SET', `k${i}`, `v${i}`);
     const moved = cluster.client('n2');
     moved.call('COTERIE', 'SESSION', first.call('COTERIE', 'SESSION') as string);
-    expect(() => moved.call('GET', 'k7')).toThrow(/^STALE .* on n1, which does not answer/);
+    expect(() => moved.call('GET', 'k7')).toThrow(/^STALE this session has seen data on n1/);
     expect(cluster.client('n2').call('GET', 'k7')).toBe('old');
     cluster.mend('n1', 'n2');
     cluster.mend('n1', 'n3');
@@ -212,7 +212,7 @@ describe('a session in database 0', () => {
   });
 });
 
-describe('a connection that receives a token which names a holder', () => {
+describe('a connection that receives the token of a busy session', () => {
   const GET_IN_SCRIPT: Command = ['EVAL', "return redis.call('GET', KEYS[2])", '2', '{k}mine', 'k'];
 
   /** A user's requests alternate between `n1` and a pooled connection to `n2`. `n1` is cut off before `write`. */
@@ -248,7 +248,8 @@ describe('a connection that receives a token which names a holder', () => {
     const { cluster, pooled } = pooledAfter(history, ['SET', 'k', 'new']);
     pooled.call('SET', '{k}mine', '1');
     const commands: readonly Command[] = [['GET', 'k'], ['APPEND', 'k', '!'], GET_IN_SCRIPT];
-    for (const command of commands) expect(() => pooled.call(...command)).toThrow(/^STALE .* on n1, which does not/);
+    for (const command of commands)
+      expect(() => pooled.call(...command)).toThrow(/^STALE this session has seen data on n1/);
     cluster.mend('n1', 'n2');
     cluster.mend('n1', 'n3');
     cluster.advance(3_000);
@@ -272,8 +273,8 @@ describe('a connection that receives a token which names a holder', () => {
 
 describe.each([
   ['few keys', 0, false],
-  ['more keys than it tracks', 30, false],
-  ['more keys than it tracks, also on another node', 30, true],
+  ['more slots than a token carries', 30, false],
+  ['more slots than a token carries, also on another node', 30, true],
 ])('a session that has written %s', (_, otherKeys, hasMoved) => {
   /** A client of the second owner of `k`. No write is replicated until its command `route`. */
   function withoutReplication() {
@@ -364,15 +365,16 @@ describe.each([
     expect(plain(moved.call(read))).toBe(reply);
   });
 
-  it('reads other keys locally', () => {
+  it('reads other slots locally', () => {
     const { nodes, client } = busyAfterWrite({ isInTransit: true });
-    expect(nodes.bytesSentBy(() => client.call('GET {k}other0'))).toBe(0);
+    client.call('SET other 1');
+    expect(nodes.bytesSentBy(() => client.call('GET other'))).toBe(0);
   });
 
-  it('tracks at most 384 versions if all have arrived', () => {
+  it('has an empty token if all have arrived', () => {
     const { client } = busyAfterWrite({ isInTransit: false });
     const token = Buffer.from(plain(client.call('COTERIE SESSION')), 'base64url');
-    expect(token.length).toBeLessThan(384 * 17);
+    expect(token.length).toBeLessThan(20);
   });
 });
 
@@ -382,7 +384,7 @@ it('a session with thousands of versions in transit has a valid token', SLOW, ()
   nodes.lost = ({ to, bytes }) => to === second && bytes[0] === MessageType.replicate;
   for (let i = 0; i < 4_200; i++) client.call(`APPEND {k}${i} 1`);
   const token = plain(client.call('COTERIE SESSION'));
-  expect(token.length).toBeLessThan(18_000);
+  expect(token.length).toBeLessThan(200);
   expect(nodes.client(third).call(`COTERIE SESSION ${token}`)).toBe('+OK');
 });
 
@@ -447,16 +449,16 @@ describe('a session that moves to a node with a later, concurrent increment', ()
     expect(movedAfter(write).get()).toBe(value);
   });
 
-  it('is served without its write once the only node that had it is dead', () => {
+  it('gets STALE while the only node that had its write is dead', () => {
     const { nodes, get } = movedAfter('INCRBY c 10');
     nodes.crash('n1');
     nodes.advance(4_000);
-    expect(get()).toBe('101');
+    expect(get()).toMatch(/^-STALE this session has seen data on n1/);
   });
 
-  it('queries no other node if its write has arrived', () => {
+  it('queries no other node once its node has merged from the writer', () => {
     const { nodes, get } = movedAfter('INCRBY c 10');
-    get();
+    nodes.client('n2', 'COTERIE SYNC');
     expect(nodes.bytesSentBy(get)).toBe(0);
   });
 });

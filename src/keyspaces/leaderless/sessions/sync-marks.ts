@@ -1,0 +1,174 @@
+import type { ActorIndex } from '../../../cluster/clocks/actors.ts';
+import { NO_STAMP, type Stamp, stampAt, TICKS_PER_MS } from '../../../cluster/clocks/hybrid-clock.ts';
+import type { Dot } from '../../../cluster/clocks/vector-clock.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import { bisect } from '../../../lib/bisect.ts';
+import { nodeOfActor } from '../../../lib/identifier.ts';
+import { EVERY_SLOT } from '../../../storage/records/slot-vector.ts';
+import type { Loss, MarkReport } from '../../wire/session-messages.ts';
+import type { Keyspace } from '../keyspace/keyspace.ts';
+import type { ReplicationContext } from '../keyspace/replication-context.ts';
+
+/** Two clocks may each be off by `max-clock-drift`, and the estimate of that has an error too. */
+const DRIFTS_OF_MARGIN = 3;
+/** A write that is this much older than a mark may still have been in flight. A later arrival counts as a repair. */
+const IN_FLIGHT = 1_000 * TICKS_PER_MS;
+/** How many ended processes, and how many losses, are remembered. */
+const MAX_ENDED = 16;
+
+/** A complete round of anti-entropy, and what was known when it was opened. */
+export interface MergedRound {
+  readonly epoch: number;
+  /** From `SyncMarks.nextFloor`. */
+  readonly floor: Stamp;
+  /** Undefined for a peer of release 0.8.0. */
+  readonly report: MarkReport | undefined;
+}
+
+/**
+ * What anti-entropy has proved about a replica.
+ *
+ * - A *mark* of a process: this replica has all that it held of their common slots when its clock read that timestamp.
+ * - The *floor*: this replica has every older record that still exists, because it has merged all other owners since.
+ *   That also covers processes which have ended.
+ * - A *loss*: what a node held in that time may exist no longer, so the floor does not prove that it is here.
+ */
+export class SyncMarks {
+  floor: Stamp = NO_STAMP;
+  readonly #context: ReplicationContext;
+  readonly #keyspace: Keyspace;
+  /** For the latest lists of common slots, which differ during a ring change. The latest process comes last. */
+  readonly #marks = new Map<ActorIndex, readonly { readonly stamp: Stamp; readonly slots: Uint16Array }[]>();
+  /** By the other owners: this node's last mark of each, each one's last report, and the floor of the last round. */
+  readonly #owners = new Map<Peer, { mark?: Dot; report?: MarkReport; floor: Stamp }>();
+  /** The latest mark that this process has reported, and the lowest that all other owners have. */
+  #reported: Stamp = NO_STAMP;
+  #shared: Stamp = NO_STAMP;
+  #losses: readonly Loss[] = [];
+  #hasRecordedOwnLoss = false;
+
+  constructor(context: ReplicationContext, keyspace: Keyspace) {
+    this.#context = context;
+    this.#keyspace = keyspace;
+    this.#setOwners();
+  }
+
+  /** A timestamp that no mark reported so far covers, and every later one does. */
+  now(): Stamp {
+    const { stamps } = this.#context;
+    return stamps.last > this.#reported ? stamps.last : stamps.next(0);
+  }
+
+  markOf(actor: ActorIndex, slot: number): Stamp {
+    for (const { stamp, slots } of this.#marks.get(actor) ?? [])
+      if (slot === EVERY_SLOT || slots[bisect(slots.length, i => slots[i]! >= slot)] === slot) return stamp;
+    return NO_STAMP;
+  }
+
+  /** The peer, or by default every other owner, has all that this replica has up to this timestamp. */
+  sharedUpTo(peer?: Peer): Stamp {
+    if (this.#owners.size === 0) return Number.POSITIVE_INFINITY;
+    const ofPeer = peer === undefined ? NO_STAMP : this.#markAt(this.#owners.get(peer)?.report);
+    return Math.max(this.#shared, ofPeer, IN_FLIGHT) - IN_FLIGHT;
+  }
+
+  #markAt(report: MarkReport | undefined): Stamp {
+    return report?.merged?.actor === this.#context.self ? report.merged.stamp : NO_STAMP;
+  }
+
+  /** Whether `sharedUpTo` may pass this timestamp although its write arrives only now. */
+  isLate(stamp: Stamp): boolean {
+    return stamp <= this.#reported - IN_FLIGHT;
+  }
+
+  /** Whether the node of this process has lost its data, or has been removed with it, soon after this timestamp. */
+  mayBeLost({ actor, stamp }: Dot): boolean {
+    const name = nodeOfActor(this.#context.actors.nameOf(actor));
+    return this.#allLosses().some(({ node, from, to }) => node === name && from < stamp && stamp <= to);
+  }
+
+  /** The floor that a round establishes if it opens now. A former owner's records would escape the rounds. */
+  nextFloor(): Stamp {
+    const { clock } = this.#context;
+    const isKnown = this.#hasOnlyOwners && clock.cannotTimestampReason === undefined;
+    return isKnown ? stampAt(clock.wallMs() - DRIFTS_OF_MARGIN * clock.maxDriftMs) : NO_STAMP;
+  }
+
+  get #hasOnlyOwners(): boolean {
+    return this.#context.isSettled && this.#keyspace.mayHaveUnownedRecords.isEmpty;
+  }
+
+  /** For the response to a peer that opens a round. */
+  reportTo(peer: Peer): MarkReport {
+    const { self, stamps } = this.#context;
+    this.#reported = stamps.last;
+    const mark = { actor: self, stamp: this.#reported };
+    return { mark, merged: this.#owners.get(peer)?.mark, floor: this.floor, losses: this.#allLosses() };
+  }
+
+  received(from: Peer, report: MarkReport): void {
+    const owner = this.#owners.get(from);
+    if (owner !== undefined) owner.report = report;
+    const marks = this.#owners.values().map(({ report }) => this.#markAt(report));
+    if (owner !== undefined && this.#hasOnlyOwners) this.#shared = Math.max(this.#shared, Math.min(...marks));
+  }
+
+  /** This replica has merged all that a complete peer held of these slots. */
+  merged(peer: Peer, slots: Uint16Array, { epoch, floor, report }: MergedRound): void {
+    const owner = this.#owners.get(peer);
+    if (owner === undefined) return;
+    if (report !== undefined) {
+      const { actor, stamp } = report.mark;
+      const earlier = this.#marks.get(actor)?.filter(mark => mark.slots !== slots) ?? [];
+      this.#marks.delete(actor);
+      this.#marks.set(actor, [{ stamp, slots }, ...earlier.slice(0, 2)]);
+      if (this.#marks.size > this.#owners.size + MAX_ENDED) this.#marks.delete(this.#marks.keys().next().value!);
+      owner.mark = report.mark;
+      for (const loss of report.losses) this.#addLoss(loss);
+    }
+    if (epoch === this.#context.epoch) owner.floor = floor;
+    this.floor = Math.max(this.floor, Math.min(...this.#owners.values().map(each => each.floor)));
+  }
+
+  ringChanged(): void {
+    const { placement } = this.#keyspace;
+    if (this.#owners.size === 0) this.#shared = this.#context.stamps.last;
+    for (const { name } of placement.lost) this.#addLoss(this.#lossOf(name, this.floor));
+    if (placement.gainedSlots.length > 0) this.floor = NO_STAMP;
+    this.#setOwners();
+  }
+
+  #setOwners(): void {
+    const before = new Map(this.#owners);
+    this.#owners.clear();
+    for (const peer of this.#keyspace.placement.sharedSlots().keys())
+      this.#owners.set(peer, { ...before.get(peer), floor: NO_STAMP });
+  }
+
+  /** This node's own loss begins at the other owners' floors, which stand still until it has rebuilt its slots. */
+  #allLosses(): readonly Loss[] {
+    const { hasLostData, rebuild } = this.#keyspace;
+    if (!hasLostData || this.#hasRecordedOwnLoss) return this.#losses;
+    const floors = [...this.#owners.values()].map(({ report }) => report?.floor ?? NO_STAMP);
+    const own = this.#lossOf(this.#context.here.name, floors.length === 0 ? NO_STAMP : Math.min(...floors));
+    if (rebuild.slotsLeft > 0) return [...this.#losses, own];
+    this.#hasRecordedOwnLoss = true;
+    this.#addLoss(own);
+    return this.#losses;
+  }
+
+  #lossOf(node: string, from: Stamp): Loss {
+    const { clock, stamps } = this.#context;
+    return { node, from, to: Math.max(stamps.last, stampAt(clock.wallMs() + DRIFTS_OF_MARGIN * clock.maxDriftMs)) };
+  }
+
+  #addLoss(loss: Loss): void {
+    const overlapping = this.#losses.filter(
+      ({ node, from, to }) => node === loss.node && from <= loss.to && loss.from <= to,
+    );
+    const from = Math.min(loss.from, ...overlapping.map(each => each.from));
+    const to = Math.max(loss.to, ...overlapping.map(each => each.to));
+    const others = this.#losses.filter(each => !overlapping.includes(each));
+    this.#losses = [...others, { node: loss.node, from, to }].sort((a, b) => a.to - b.to).slice(-MAX_ENDED);
+  }
+}

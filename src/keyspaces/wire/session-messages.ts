@@ -1,0 +1,94 @@
+import type { Dot } from '../../cluster/clocks/vector-clock.ts';
+import type { ByteReader } from '../../lib/byte-reader.ts';
+import type { ByteWriter } from '../../lib/byte-writer.ts';
+import {
+  ENTRY_KINDS,
+  EVERY_SLOT,
+  NO_ENTRIES,
+  type SlotVector,
+  type VectorEntry,
+} from '../../storage/records/slot-vector.ts';
+import { readStamp, readWord } from './checked-reads.ts';
+import {
+  boolean,
+  checked,
+  dot,
+  type Field,
+  list,
+  natural,
+  stamp,
+  struct,
+  u8,
+  u16,
+  u32,
+  type ValueOf,
+  word,
+} from './fields.ts';
+import { layout } from './layout.ts';
+import { MessageType } from './message-type.ts';
+import type { RecordCodec } from './record-codec.ts';
+
+/** A count (u16), and for each entry its kind (u8) and a dot. */
+export function writeVector(out: ByteWriter, records: RecordCodec, vector: SlotVector): void {
+  out.u16(vector.length);
+  for (const { kind, actor, stamp } of vector) {
+    out.u8(ENTRY_KINDS.indexOf(kind));
+    records.writeDot(out, actor, stamp);
+  }
+}
+
+export function readVector(input: ByteReader, { actors }: RecordCodec): SlotVector {
+  const count = input.u16();
+  if (count === 0) return NO_ENTRIES;
+  const vector: VectorEntry[] = [];
+  while (vector.length < count) {
+    const kind = readWord(input, ENTRY_KINDS, 'the kind of an entry');
+    vector.push({ kind, actor: actors.read(input, input.u8()), stamp: readStamp(input) });
+  }
+  return vector;
+}
+
+const vector: Field<SlotVector> = {
+  write: ({ out, records }, entries) => writeVector(out, records, entries),
+  read: readVector,
+};
+
+const slotOrEvery = checked(u16, slot => (slot > EVERY_SLOT ? `there is no slot ${slot}` : undefined));
+const slotVectors = list(u32, struct({ slot: slotOrEvery, vector }));
+export type VectorOfSlot = ValueOf<typeof slotVectors>[number];
+
+/** A keyspace's part of a session token. One of release 0.8.0 begins with a lower number than this type. */
+export const TokenPart = layout(0xff, slotVectors);
+
+/** Queries a replica for the entries that it cannot prove to have. */
+export const VectorQuery = layout(MessageType.vectorQuery, struct({ id: natural, db: u8, slots: slotVectors }));
+export type VectorQuery = ValueOf<typeof VectorQuery>;
+
+const coverage = struct({
+  missing: vector,
+  /** Whether one of those is of a process whose data may be lost. */
+  mayBeLost: boolean,
+  /** `complete`: an owner with all its data. `empty`: no owner, and without records of the slot. */
+  state: word(['complete', 'incomplete', 'empty']),
+});
+export type Coverage = ValueOf<typeof coverage>;
+
+/** `holder` is the responding process and its clock. */
+export const VectorReply = layout(
+  MessageType.vectorReply,
+  struct({ id: natural, holder: dot, slots: list(u32, coverage) }),
+);
+export type VectorReply = ValueOf<typeof VectorReply>;
+
+const name: Field<string> = { write: ({ out }, text) => out.text(text), read: input => input.text() };
+const loss = struct({ node: name, from: stamp, to: stamp });
+export type Loss = ValueOf<typeof loss>;
+
+const optionalDot: Field<Dot | undefined> = {
+  write: (draft, value) => list(u8, dot).write(draft, value === undefined ? [] : [value]),
+  read: (input, records) => list(u8, dot).read(input, records)[0],
+};
+
+/** What a replica tells a peer that opens a round (`SyncMarks`). `merged` is its own last mark of that peer. */
+export const markReport = struct({ mark: dot, merged: optionalDot, floor: stamp, losses: list(u8, loss) });
+export type MarkReport = ValueOf<typeof markReport>;
