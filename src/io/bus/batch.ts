@@ -1,4 +1,5 @@
-import type { SlabPool } from './slab-pool.ts';
+import { poison } from '../../lib/poison.ts';
+import type { BlockPool } from '../../protocol/resp/block-pool.ts';
 
 /** The buffers of one write to the socket. */
 export class Batch {
@@ -17,8 +18,11 @@ export class Batch {
   }
 
   /** Empties the batch after the write has finished. */
-  release(pool: SlabPool): void {
-    for (const slab of this.#slabs) pool.give(slab);
+  release(pool: BlockPool): void {
+    for (const slab of this.#slabs) {
+      poison(slab);
+      pool.release(slab);
+    }
     this.#slabs.length = 0;
     this.parts.length = 0;
     this.bytes = 0;

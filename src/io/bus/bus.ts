@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { Log } from '../../lib/ports/log.ts';
 import type { BusAddress, NodeName, Outbox, PeerIdentity } from '../../lib/ports/outbox.ts';
 import type { Random } from '../../lib/ports/random.ts';
+import { BlockPool } from '../../protocol/resp/block-pool.ts';
 import { Backpressure } from '../backpressure.ts';
 import { FlushQueue } from '../flush-queue.ts';
 import { type BusTls, busAcceptor } from './bus-tls.ts';
@@ -21,7 +22,9 @@ import { Link, type LinkHost, type LinkVerdict } from './link.ts';
 import { Listener, type ListenerHost } from './listener.ts';
 import { nameTaken } from './name-taken.ts';
 import type { Sender, SenderContext } from './sender.ts';
-import { SlabPool } from './slab-pool.ts';
+
+/** The links share the buffers in which they collect small messages. 2 MiB of them are kept for reuse. */
+const MAX_IDLE_SLABS = 32;
 
 export interface BusOptions {
   /** Port 0 picks a free port; `listen` returns it. */
@@ -114,7 +117,7 @@ export class Bus implements Outbox {
     this.#limits = { ...DEFAULT_BUS_LIMITS, ...options.limits };
     this.#context = {
       limits: this.#limits,
-      pool: new SlabPool(),
+      pool: new BlockPool(MAX_IDLE_SLABS),
       flushQueue: options.flushQueue ?? new FlushQueue(),
       pressure: new Backpressure(on => this.#report(() => events.pressure?.(on))),
     };

@@ -1,4 +1,5 @@
-import { FRAGMENT, HEADER_BYTES, MAX_PAYLOAD_BYTES, OPENING, readU32, TOTAL_BYTES, WHOLE } from './frame.ts';
+import { u32At } from '../../lib/byte-reader.ts';
+import { FRAGMENT, HEADER_BYTES, MAX_PAYLOAD_BYTES, OPENING, TOTAL_BYTES, WHOLE } from './frame.ts';
 
 /**
  * Splits a peer's byte stream into messages, regardless of chunk boundaries.
@@ -58,7 +59,7 @@ export class FrameReader {
   #readFrames(chunk: Buffer, start: number): number {
     let at = start;
     while (chunk.length - at >= HEADER_BYTES && !this.#stopped) {
-      const header = readU32(chunk, at);
+      const header = u32At(chunk, at);
       const end = at + HEADER_BYTES + header;
       // The kind `WHOLE` is 0, so the header of such a frame equals its length.
       if (header > MAX_PAYLOAD_BYTES || end > chunk.length) return this.#beginFrame(header, chunk, at + HEADER_BYTES);
@@ -74,7 +75,7 @@ export class FrameReader {
     this.#headerFilled += taken;
     if (this.#headerFilled < HEADER_BYTES) return at + taken;
     this.#headerFilled = 0;
-    return this.#beginFrame(readU32(this.#header, 0), chunk, at + taken);
+    return this.#beginFrame(u32At(this.#header, 0), chunk, at + taken);
   }
 
   /** Begins a frame that is incomplete in this chunk, or part of a large message. `at` is the offset of its payload. */
@@ -119,7 +120,7 @@ export class FrameReader {
       this.#onMessage(payload);
       return at;
     }
-    const total = readU32(payload, 0);
+    const total = u32At(payload, 0);
     const first = payload.length - TOTAL_BYTES;
     if (total > this.#maxMessageBytes) return this.#fail(`a message of ${total} bytes`, chunk);
     if (first > total) return this.#fail('an opening longer than its message', chunk);

@@ -1,7 +1,7 @@
+import type { BlockPool } from '../../protocol/resp/block-pool.ts';
 import type { Batch } from './batch.ts';
 import { MAX_PAYLOAD_BYTES } from './frame.ts';
 import { LargeLane } from './large-lane.ts';
-import type { SlabPool } from './slab-pool.ts';
 import { SmallLane } from './small-lane.ts';
 
 /** Limit on small messages per write: enough to amortise the system call, small enough to observe progress. */
@@ -17,7 +17,7 @@ export class FrameWriter {
   readonly #small: SmallLane;
   readonly #large: LargeLane;
 
-  constructor(pool: SlabPool, limits: { readonly maxMessageBytes: number; readonly maxQueueBytes: number }) {
+  constructor(pool: BlockPool, limits: { readonly maxMessageBytes: number; readonly maxQueueBytes: number }) {
     this.#maxMessageBytes = limits.maxMessageBytes;
     this.#small = new SmallLane(pool, limits.maxQueueBytes);
     this.#large = new LargeLane(limits.maxQueueBytes);

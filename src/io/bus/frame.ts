@@ -29,8 +29,3 @@ export function writeHeader(into: Uint8Array, at: number, kind: number, payloadB
   into[at + 2] = payloadBytes >>> 8;
   into[at + 3] = payloadBytes;
 }
-
-/** The big-endian u32 at `at`. */
-export function readU32(bytes: Uint8Array, at: number): number {
-  return ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0;
-}

@@ -1,4 +1,5 @@
-import { HEADER_BYTES, RECEIPT, readU32, writeHeader } from './frame.ts';
+import { u32At } from '../../lib/byte-reader.ts';
+import { HEADER_BYTES, RECEIPT, writeHeader } from './frame.ts';
 
 const COUNT_BYTES = 4;
 const RECEIPT_BYTES = HEADER_BYTES + COUNT_BYTES;
@@ -34,8 +35,8 @@ export class ReceiptReader {
       at += taken;
       this.#filled += taken;
       if (this.#filled < RECEIPT_BYTES) break;
-      if (readU32(this.#frame, 0) !== RECEIPT_HEADER) return undefined;
-      confirmed += readU32(this.#frame, HEADER_BYTES);
+      if (u32At(this.#frame, 0) !== RECEIPT_HEADER) return undefined;
+      confirmed += u32At(this.#frame, HEADER_BYTES);
       this.#filled = 0;
     }
     return confirmed;

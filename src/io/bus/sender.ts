@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net';
+import type { BlockPool } from '../../protocol/resp/block-pool.ts';
 import type { Backpressure } from '../backpressure.ts';
 import type { FlushQueue } from '../flush-queue.ts';
 import { writeEagerly } from '../write-parts.ts';
 import { Batch } from './batch.ts';
 import { FrameWriter } from './frame-writer.ts';
 import type { BusLimits } from './limits.ts';
-import type { SlabPool } from './slab-pool.ts';
 
 /** Limit on writes per link and event-loop iteration, for fairness to other connections. */
 const MAX_WRITES_PER_ITERATION = 4;
@@ -13,7 +13,7 @@ const MAX_WRITES_PER_ITERATION = 4;
 /** Shared by all links of a bus. */
 export interface SenderContext {
   readonly limits: BusLimits;
-  readonly pool: SlabPool;
+  readonly pool: BlockPool;
   readonly flushQueue: FlushQueue;
   readonly pressure: Backpressure;
 }

@@ -1,7 +1,7 @@
 import { Fifo } from '../../lib/fifo.ts';
+import { BLOCK_BYTES, type BlockPool } from '../../protocol/resp/block-pool.ts';
 import type { Batch } from './batch.ts';
 import { HEADER_BYTES, WHOLE, writeHeader } from './frame.ts';
-import { SLAB_BYTES, type SlabPool } from './slab-pool.ts';
 
 /** Up to this size a copy is cheaper than another buffer in a `writev`. */
 const INLINE_BYTES = 16_384;
@@ -19,7 +19,7 @@ interface Segment {
  * event-loop iteration take one buffer and one write. Large bodies are not copied.
  */
 export class SmallLane {
-  readonly #pool: SlabPool;
+  readonly #pool: BlockPool;
   readonly #maxBytes: number;
   readonly #segments = new Fifo<Segment>();
   #slab: Buffer | undefined;
@@ -29,7 +29,7 @@ export class SmallLane {
   #queuedBytes = 0;
   #offeredBytes = 0;
 
-  constructor(pool: SlabPool, maxBytes: number) {
+  constructor(pool: BlockPool, maxBytes: number) {
     this.#pool = pool;
     this.#maxBytes = maxBytes;
   }
@@ -86,9 +86,9 @@ export class SmallLane {
 
   /** Returns a slab with at least `bytes` free at `#to`. */
   #reserve(bytes: number): Buffer {
-    if (this.#slab !== undefined && this.#to + bytes <= SLAB_BYTES) return this.#slab;
+    if (this.#slab !== undefined && this.#to + bytes <= BLOCK_BYTES) return this.#slab;
     if (this.#slab !== undefined) this.#endSlab();
-    this.#slab = this.#pool.take();
+    this.#slab = this.#pool.acquire();
     return this.#slab;
   }
 

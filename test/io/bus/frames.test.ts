@@ -5,17 +5,17 @@ import { FRAGMENT, HEADER_BYTES, MAX_PAYLOAD_BYTES, OPENING, WHOLE } from '../..
 import { FrameReader } from '../../../src/io/bus/frame-reader.ts';
 import { FrameWriter } from '../../../src/io/bus/frame-writer.ts';
 import { encodeReceipt, ReceiptReader } from '../../../src/io/bus/receipt.ts';
-import { SLAB_BYTES, SlabPool } from '../../../src/io/bus/slab-pool.ts';
+import { BLOCK_BYTES, BlockPool } from '../../../src/protocol/resp/block-pool.ts';
 
 const MIB = 1_048_576;
 const limits = { maxMessageBytes: 8 * MIB, maxQueueBytes: 4 * MIB };
 
 function newWriter(): FrameWriter {
-  return new FrameWriter(new SlabPool(), limits);
+  return new FrameWriter(new BlockPool(), limits);
 }
 
 /** The bytes of the next batch. */
-function takeBatch(writer: FrameWriter, pool = new SlabPool()): Buffer {
+function takeBatch(writer: FrameWriter, pool = new BlockPool()): Buffer {
   const batch = new Batch();
   writer.take(batch);
   const bytes = Buffer.concat(batch.parts);
@@ -68,7 +68,7 @@ describe('frames', () => {
       fc.integer({ min: 0, max: 300 }),
       fc.integer({ min: 4_000, max: 9_000 }),
       fc.integer({ min: MAX_PAYLOAD_BYTES - 2, max: MAX_PAYLOAD_BYTES + 2 }),
-      fc.integer({ min: SLAB_BYTES, max: 300_000 }),
+      fc.integer({ min: BLOCK_BYTES, max: 300_000 }),
     );
     const message = fc.record({ head: length, body: fc.option(length), ordered: fc.boolean() });
     const aCut = fc.oneof(fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 100_000 }));
