@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { BatchedWrites } from '../../../../src/keyspaces/leaderless/keyspace/batched-writes.ts';
 import { BarrierReply } from '../../../../src/keyspaces/wire/tombstone-messages.ts';
 import { plant } from '../../../support/plant.ts';
@@ -21,6 +21,31 @@ describe('Writes of one event-loop iteration', () => {
     expect(outcomes.map(only)).toEqual(KEYS.map(() => WRITTEN));
     expect(typesBetween(network, 'n1', 'n2')).toEqual(['replicate', 'batchedWrites']);
     expect(typesBetween(network, 'n2', 'n1')).toEqual(['replicated', 'batchedWrites']);
+  });
+
+  /** The types of n2's messages to n1, when each message is an iteration of its own. */
+  function responsesOf(network: TestNetwork): readonly string[] {
+    const outcomes = network.inOneTurn(() => writeAll(network));
+    network.settle();
+    expect(outcomes.map(only)).toEqual(KEYS.map(() => WRITTEN));
+    return typesBetween(network, 'n2', 'n1');
+  }
+
+  test('get one acknowledgement for their batch', () => {
+    expect(responsesOf(new TestNetwork({ nodes: 3 }))).toEqual(['replicated', 'stored']);
+  });
+
+  test('get one each while the cluster may have nodes of 0.8.0', () => {
+    const network = new TestNetwork({ nodes: 3 });
+    vi.spyOn(network.node('n2').engine.context, 'clusterVersion').mockReturnValue(7);
+    expect(responsesOf(network)).toEqual(KEYS.map(() => 'replicated'));
+  });
+
+  test('get a response of their own if the replica holds a later version', () => {
+    const network = new TestNetwork({ nodes: 3 });
+    network.node('n2').wallOffsetMs = 100;
+    network.plant('n2', KEYS[5]!, 'later');
+    expect(responsesOf(network).slice(0, 3)).toEqual(['replicated', 'replicated', 'stored']);
   });
 
   test('stay short messages, whatever their values', () => {
