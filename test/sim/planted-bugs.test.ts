@@ -1,5 +1,6 @@
 import { describe, test } from 'vitest';
 import { AntiEntropy } from '../../src/keyspaces/leaderless/anti-entropy/anti-entropy.ts';
+import { BatchedReads } from '../../src/keyspaces/leaderless/coordinator/batched-reads.ts';
 import { Forwarder } from '../../src/keyspaces/leaderless/coordinator/forwarder.ts';
 import { ReadCoordinator } from '../../src/keyspaces/leaderless/coordinator/read-coordinator.ts';
 import { FallbackReplica } from '../../src/keyspaces/leaderless/hinted-handoff/fallback-replica.ts';
@@ -7,7 +8,6 @@ import { SloppyQuorum } from '../../src/keyspaces/leaderless/hinted-handoff/slop
 import { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { SlotMerges } from '../../src/keyspaces/leaderless/keyspace/slot-merges.ts';
 import { WriteQuorum } from '../../src/keyspaces/leaderless/keyspace/write-quorum.ts';
-import { BatchMessages } from '../../src/keyspaces/wire/batch-messages.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
 import { SlotAccounts } from '../../src/storage/hash-table/slot-accounts.ts';
 import { RecordDigests } from '../../src/storage/record-digests.ts';
@@ -34,11 +34,11 @@ describe('the simulator catches within 50 seeds', () => {
   });
 
   test('a replica that confirms whatever version a batched read names', SLOW, () => {
-    const { decodeReadReply } = BatchMessages.prototype;
-    const agreeing: typeof decodeReadReply = function (this: BatchMessages, input) {
-      return { ...decodeReadReply.call(this, input), others: [] };
+    const { onReply } = BatchedReads.prototype;
+    const agreeing: typeof onReply = function (this: BatchedReads, from, { id }) {
+      onReply.call(this, from, { id, others: [] });
     };
-    plant(BatchMessages.prototype, 'decodeReadReply', { value: agreeing });
+    plant(BatchedReads.prototype, 'onReply', { value: agreeing });
     // The bug also shows as values that replace each other in a cycle.
     expectCaught('stale-read', { seed: 5 }, ['step-back']);
   });

@@ -2,7 +2,13 @@ import type { Peer } from '../../cluster/peers/peer.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { MAX_EXPECTED } from '../../storage/record-store.ts';
-import { decodeBatchedWrites, FORWARD_TYPES, PART_LENGTH_BYTES, readStored } from '../wire/batch-messages.ts';
+import {
+  BatchedReadReply,
+  decodeBatchedWrites,
+  FORWARD_TYPES,
+  PART_LENGTH_BYTES,
+  readStored,
+} from '../wire/batch-messages.ts';
 import { Claim, Heartbeat } from '../wire/claim-messages.ts';
 import { CompareFields, DifferingFields } from '../wire/field-messages.ts';
 import type { Forward, ForwardReply } from '../wire/forward-messages.ts';
@@ -138,10 +144,9 @@ export class MessageRouter {
     handlers[MessageType.batchedWrites] = (from, input, batch) =>
       replica.acknowledgeTogether(from, () => this.#onBatchedWrites(from, input, batch));
     handlers[MessageType.batchedRead] = (from, input) => replica.onBatchedRead(from, batchMessages.decodeRead(input));
-    handlers[MessageType.batchedReadReply] = (from, input) =>
-      reads.batched.onReply(from, batchMessages.decodeReadReply(input));
     for (const type of FORWARD_TYPES)
       handlers[type] = (from, input) => this.#receiveGroup(from, new Group().add(this.#decodeGrouped(type, input)!));
+    this.#on(BatchedReadReply, (from, reply) => reads.batched.onReply(from, reply));
     this.#on(BaseMissing, (from, reply) => writes.onBaseMissing(from, reply));
     this.#on(CompareFields, (from, request) => reads.comparisons.onCompare(from, request));
     this.#on(DifferingFields, (from, reply) => reads.comparisons.onDiffering(from, reply));

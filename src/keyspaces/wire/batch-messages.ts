@@ -4,6 +4,8 @@ import { ByteWriter } from '../../lib/byte-writer.ts';
 import type { Digest } from '../../storage/merkle/contribution.ts';
 import type { KnownVersion } from '../../storage/records/versions.ts';
 import { readNatural, readStamp } from './checked-reads.ts';
+import { checked, list, natural, struct, u32, type ValueOf } from './fields.ts';
+import { layout } from './layout.ts';
 import { type Encoded, endMessage, MessageType } from './message-type.ts';
 import type { RecordCodec } from './record-codec.ts';
 import type { Replicated } from './replica-messages.ts';
@@ -22,10 +24,13 @@ export interface BatchedRead {
 }
 
 /** Replica to coordinator: confirms all versions except those at the indexes in `others`, which ascend. */
-export interface BatchedReadReply {
-  readonly id: number;
-  readonly others: readonly number[];
-}
+export const BatchedReadReply = layout(
+  MessageType.batchedReadReply,
+  checked(struct({ id: natural, others: list(u32, u32) }), ({ others }) =>
+    others.every((index, i) => i === 0 || index > others[i - 1]!) ? undefined : 'its indexes do not ascend',
+  ),
+);
+export type BatchedReadReply = ValueOf<typeof BatchedReadReply>;
 
 /** Builds a batched read. Unlike other encoders it has its own buffer, because other messages are encoded meanwhile. */
 export class BatchedReadWriter {
@@ -60,10 +65,9 @@ export class BatchedReadWriter {
   }
 }
 
-/** Decodes batched reads, and encodes and decodes their responses. Decoders start after the type byte. */
+/** Decodes batched reads, starting after the type byte. */
 export class BatchMessages {
   readonly records: RecordCodec;
-  readonly #out = new ByteWriter(512);
 
   constructor(records: RecordCodec) {
     this.records = records;
@@ -80,26 +84,6 @@ export class BatchMessages {
       keys.push(version === undefined ? { key, version, fields: [input.u32(), input.u32()] } : { key, version });
     } while (input.remaining > 0);
     return { id, epoch, db, keys };
-  }
-
-  encodeReadReply({ id, others }: BatchedReadReply): Encoded {
-    this.#out.reset();
-    this.#out.u8(MessageType.batchedReadReply);
-    this.#out.natural(id);
-    this.#out.u32(others.length);
-    for (const index of others) this.#out.u32(index);
-    return endMessage(this.#out);
-  }
-
-  decodeReadReply(input: ByteReader): BatchedReadReply {
-    const id = readNatural(input, 'an operation number');
-    const others: number[] = [];
-    for (let left = input.count(4); left > 0; left--) {
-      const index = input.u32();
-      if (index <= (others.at(-1) ?? -1)) throw new MalformedMessageError('Cannot read indexes: they do not ascend');
-      others.push(index);
-    }
-    return { id, others };
   }
 }
 

@@ -64,41 +64,22 @@ export function maxReplyBytesOf(operation: KeyOperation): number {
 /** The message's type, which the decoder has read before. */
 const TYPE_BYTES = 1;
 
-const QUORUM = 0;
-const LOCAL_QUORUM = 253;
-const LOCAL_ONE = 254;
-const ALL = 255;
+/** The levels that have the three highest codes. */
+const HIGH_LEVELS = ['local-quorum', 'local-one', 'all'] as const;
+const FIRST_HIGH_LEVEL = 253;
 
 /** Encodes R or W in one byte. */
 function countCode(count: ReplicaCount): number {
-  switch (count) {
-    case 'one':
-      return 1;
-    case 'quorum':
-      return QUORUM;
-    case 'all':
-      return ALL;
-    case 'local-one':
-      return LOCAL_ONE;
-    case 'local-quorum':
-      return LOCAL_QUORUM;
-    default:
-      return count;
-  }
+  if (typeof count === 'number') return count;
+  return count === 'quorum' ? 0 : count === 'one' ? 1 : FIRST_HIGH_LEVEL + HIGH_LEVELS.indexOf(count);
 }
 
 function countOf(code: number): ReplicaCount {
-  if (code === QUORUM) return 'quorum';
-  if (code === LOCAL_QUORUM) return 'local-quorum';
-  if (code === LOCAL_ONE) return 'local-one';
-  return code === ALL ? 'all' : code;
+  return code === 0 ? 'quorum' : code < FIRST_HIGH_LEVEL ? code : HIGH_LEVELS[code - FIRST_HIGH_LEVEL]!;
 }
 
-const READ = 0;
-const SET = 1;
-const DELETE = 2;
-const EXPIRE = 3;
-const ADD = 4;
+/** The codes of operations. */
+const [READ, SET, DELETE, EXPIRE, ADD] = [0, 1, 2, 3, 4];
 /** The short form of a transaction that has a `call`. */
 const CALL = 5;
 const TRANSACTION = 6;

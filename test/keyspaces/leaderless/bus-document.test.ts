@@ -5,8 +5,8 @@ import { transactionOf } from '../../../src/commands/core/key-operation.ts';
 import { Census } from '../../../src/commands/pubsub/census.ts';
 import { nameOf } from '../../../src/keyspaces/crdt/field-names.ts';
 import {
+  BatchedReadReply,
   BatchedReadWriter,
-  BatchMessages,
   BatchWriter,
   writeStored,
 } from '../../../src/keyspaces/wire/batch-messages.ts';
@@ -69,7 +69,6 @@ const n1 = actors.intern('n1.00c0ffee00c0ffee');
 const records = new RecordCodec(actors);
 const replica = new ReplicaMessages(records);
 const forward = new ForwardMessages(records);
-const joined = new BatchMessages(records);
 const layouts = new LayoutCodec(records);
 const pubsub = new PubSubMessages();
 
@@ -126,7 +125,7 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
     for (const id of [7, 8]) writeStored(writer.next(), id, 4096);
     return writer.take();
   },
-  'batched reply': () => joined.encodeReadReply({ id: 7, others: [2] }),
+  'batched reply': () => layouts.encode(BatchedReadReply, { id: 7, others: [2] }),
   forward: () =>
     forward.encodeForward({
       id: 7,

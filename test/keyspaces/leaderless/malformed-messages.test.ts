@@ -4,6 +4,7 @@ import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { MAX_STAMP } from '../../../src/cluster/clocks/hybrid-clock.ts';
 import { ANY_LENGTH, type KeyOperation, transactionOf } from '../../../src/commands/core/key-operation.ts';
 import {
+  BatchedReadReply,
   BatchedReadWriter,
   BatchWriter,
   decodeBatchedWrites,
@@ -64,7 +65,7 @@ const DECODERS: readonly (readonly [string, Decode])[] = [
   ['read', input => replica.into.decodeRead(input)],
   ['read reply', input => replica.into.decodeReadReply(input)],
   ['batched read', input => joined.into.decodeRead(input)],
-  ['batched reply', input => joined.into.decodeReadReply(input)],
+  ['batched reply', input => layouts.into.decode(BatchedReadReply, input)],
   ['batched writes', decodeBatchedWrites],
   ['stored', readStored],
   ['forward', input => forward.into.decodeForward(input)],
@@ -153,7 +154,7 @@ const samples = (): readonly Buffer[] => {
       writer.add(KEY, VERSION);
       return writer.end();
     },
-    () => joined.out.encodeReadReply({ id: 1, others: [3] }),
+    () => layouts.out.encode(BatchedReadReply, { id: 1, others: [3] }),
     () => {
       const writer = new BatchWriter(MessageType.batchedWrites);
       writer.next().bytes(replica.out.encodeReplicate(1, 1, 1, KEY, RECORD).head);

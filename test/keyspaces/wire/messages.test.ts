@@ -1,7 +1,13 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
-import { BatchedReadWriter } from '../../../src/keyspaces/wire/batch-messages.ts';
+import {
+  BatchedReadReply,
+  BatchedReadWriter,
+  BatchWriter,
+  readStored,
+  writeStored,
+} from '../../../src/keyspaces/wire/batch-messages.ts';
 import {
   CountedKeys,
   CountKeys,
@@ -12,6 +18,7 @@ import {
   ListedKeys,
   ListKeys,
 } from '../../../src/keyspaces/wire/key-messages.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import {
   FallbackRequest,
   Hinted,
@@ -83,6 +90,18 @@ describe('A message is decoded as it was encoded:', () => {
     );
   });
 
+  it('stored, with any acknowledgements', async () => {
+    const writer = new BatchWriter(MessageType.stored);
+    await fc.assert(
+      fc.property(fc.array(fc.record({ id: anId, stamp: aStamp }), { minLength: 1 }), acks => {
+        for (const { id, stamp } of acks) writeStored(writer.next(), id, stamp);
+        const input = onTheWire(writer.take());
+        for (const ack of acks) expect(readStored(input)).toEqual({ ...ack, status: 'stored' });
+        expect(input.remaining).toBe(0);
+      }),
+    );
+  });
+
   it('batched read, with any keys, and its response', async () => {
     const aRead = fc.record({ key: aKey, version: aVersion.map(({ dot, expiryDot }) => ({ dot, expiryDot })) });
     const positions = fc.uniqueArray(u32, { maxLength: 9 }).map(all => all.toSorted((a, b) => a - b));
@@ -103,7 +122,8 @@ describe('A message is decoded as it was encoded:', () => {
             version: { dot: LINK.movedDot(dot), expiryDot: LINK.movedDot(expiryDot) },
           }));
           expect(into.decodeRead(onTheWire(writer.end()))).toEqual({ id, epoch, db, keys: moved });
-          expect(into.decodeReadReply(onTheWire(out.encodeReadReply({ id, others })))).toEqual({ id, others });
+          const reply = onTheWire(LINK.layouts.out.encode(BatchedReadReply, { id, others }));
+          expect(LINK.layouts.into.decode(BatchedReadReply, reply)).toEqual({ id, others });
         },
       ),
     );

@@ -164,7 +164,7 @@ export class Coordinator {
       const fields = collections.records.fieldsOf(bytes).filter(({ dot }) => dot.stamp <= upTo);
       const deletions = fields.map(({ name }) => deletionOf(fieldKeyOf(key, name)));
       collections.uncache(bytes);
-      this.writes.finishWith(keyspace, slot, deletions, need, outcome, sink);
+      this.writes.writeAll(keyspace, slot, deletions, need, outcome, sink, undefined, true);
     };
     if (!keyspace.placement.ownsSlot(slot)) return sink.complete(failureOf(MOVED));
     this.reads.read(keyspace, { slot, key, need, fields: 'all' }, 'value', result => {

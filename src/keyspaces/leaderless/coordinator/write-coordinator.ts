@@ -116,10 +116,10 @@ export class WriteCoordinator {
 
   /**
    * Writes the records that one command changes, all or none. Each is replicated like a key of its own, but those of a
-   * transaction in one message. The sink gets
-   * `outcome` when `need` replicas have each of them, or else the first failure.
+   * transaction in one message. The sink gets `outcome` when `need` replicas have each of them, or else the first failure.
    *
    * @param refused is called before the sink if none is written.
+   * @param hasWritten whether the command has already written. It cannot run again, so it never waits for disk space.
    */
   writeAll(
     keyspace: Keyspace,
@@ -129,27 +129,13 @@ export class WriteCoordinator {
     outcome: Outcome,
     sink: OutcomeSink,
     refused?: () => void,
-  ): void {
-    const refusal = refusalOfRewrites(keyspace, slot, changes, this.#context.here.name);
-    if (refusal === undefined) return this.finishWith(keyspace, slot, changes, need, outcome, sink, refused);
-    refused?.();
-    sink.complete(refusal);
-  }
-
-  /** Like `writeAll`, but deletions never wait for disk space. A command that has already written cannot run again. */
-  finishWith(
-    keyspace: Keyspace,
-    slot: number,
-    changes: readonly RecordChange[],
-    need: ReplicaCount,
-    outcome: Outcome,
-    sink: OutcomeSink,
-    refused?: () => void,
+    hasWritten = false,
   ): void {
     const last = changes.at(-1);
     if (last === undefined) return sink.complete(outcome);
     const bytes = bytesWithPromotions(this.#context, keyspace, slot, changes, need);
     const refusal =
+      (hasWritten ? undefined : refusalOfRewrites(keyspace, slot, changes, this.#context.here.name)) ??
       this.#admission.memoryRefusal(keyspace, slot, bytes) ??
       this.#admission.refusal(keyspace, slot, last.key, last.mutation, need, changes.length) ??
       this.#admission.diskRefusal(keyspace, slot, bytes, need);

@@ -14,7 +14,13 @@ import {
   storedVersionOf,
 } from '../../../storage/records/versions.ts';
 import { isSameDigest } from '../../crdt/field-buckets.ts';
-import { type BatchedRead, BatchWriter, type ReadVersion, writeStored } from '../../wire/batch-messages.ts';
+import {
+  type BatchedRead,
+  BatchedReadReply,
+  BatchWriter,
+  type ReadVersion,
+  writeStored,
+} from '../../wire/batch-messages.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import {
   BaseMissing,
@@ -67,11 +73,8 @@ export class Replica {
   onReplicate(from: Peer, message: Replicate, slot: number): boolean {
     const keyspace = this.#keyspaceOf(from, message);
     if (keyspace?.placement.acceptsWrites(slot, message.epoch) === true) this.#store(from, keyspace, message, slot);
-    else if (this.#isOfFutureEpoch(message)) return false;
-    else {
-      this.#context.counters.misdirected++;
-      this.#supersedeOffered(from, message, slot);
-    }
+    else if (this.#tryDismiss(message)) this.#supersedeOffered(from, message, slot);
+    else return false;
     return true;
   }
 
@@ -82,11 +85,7 @@ export class Replica {
   onDelta(from: Peer, message: ReplicateDelta, slot: number): boolean {
     const { id, db, delta, record } = message;
     const keyspace = this.#keyspaceOf(from, message);
-    if (keyspace?.placement.acceptsWrites(slot, message.epoch) !== true) {
-      if (this.#isOfFutureEpoch(message)) return false;
-      this.#context.counters.misdirected++;
-      return true;
-    }
+    if (keyspace?.placement.acceptsWrites(slot, message.epoch) !== true) return this.#tryDismiss(message);
     const write = { ...message, key: Buffer.from(message.key) };
     const { key } = write;
     const { store } = keyspace;
@@ -106,21 +105,18 @@ export class Replica {
   onRelay(from: Peer, message: Replicate, slot: number): boolean {
     const { epoch, key, record } = message;
     const keyspace = this.#keyspaceOf(from, message);
-    if (keyspace?.placement.acceptsWrites(slot, epoch) === true) {
-      const outcome = applyRemoteRecord(this.#context, from, keyspace, slot, key, record);
-      if (outcome === 'rejected') this.#relay.passOnRejected(keyspace, slot, key, record);
-      else this.#relay.passOn(keyspace, slot, key, record);
-    } else if (this.#isOfFutureEpoch(message)) return false;
-    else this.#context.counters.misdirected++;
+    if (keyspace?.placement.acceptsWrites(slot, epoch) !== true) return this.#tryDismiss(message);
+    const outcome = applyRemoteRecord(this.#context, from, keyspace, slot, key, record);
+    if (outcome === 'rejected') this.#relay.passOnRejected(keyspace, slot, key, record);
+    else this.#relay.passOn(keyspace, slot, key, record);
     return true;
   }
 
   /** @returns false as `onReplicate` does. */
   onRead(from: Peer, message: ReplicaRead, slot: number): boolean {
     const keyspace = this.#keyspaceOf(from, message);
-    if (keyspace?.acceptsReads(slot, message.epoch) === true) this.#respond(from, keyspace, message, slot);
-    else if (this.#isOfFutureEpoch(message)) return false;
-    else this.#context.counters.misdirected++;
+    if (keyspace?.acceptsReads(slot, message.epoch) !== true) return this.#tryDismiss(message);
+    this.#respond(from, keyspace, message, slot);
     return true;
   }
 
@@ -141,8 +137,8 @@ export class Replica {
       if (keyspace !== undefined && this.#holds(keyspace, slot, read, epoch)) keyspace.reads.record(slot);
       else others.push(index);
     }
-    const { batchMessages, send } = this.#context;
-    const reply = (): void => void send(from, batchMessages.encodeReadReply({ id, others }));
+    const { codec, send } = this.#context;
+    const reply = (): void => void send(from, codec.encode(BatchedReadReply, { id, others }));
     if (keyspace === undefined || keyspace.policy.readRepair === 'async' || keyspace.durability.mayAcknowledge) reply();
     else keyspace.durability.whenMayAcknowledge(reply);
   }
@@ -278,8 +274,11 @@ export class Replica {
     else keyspace.durability.whenDurable(send);
   }
 
-  #isOfFutureEpoch({ epoch }: { epoch: number }): boolean {
-    return epoch > this.#context.epoch;
+  /** Counts a request that this node cannot serve as misdirected. @returns false instead if it is of a later epoch. */
+  #tryDismiss({ epoch }: { epoch: number }): boolean {
+    if (epoch > this.#context.epoch) return false;
+    this.#context.counters.misdirected++;
+    return true;
   }
 
   #keyspaceOf(from: Peer, { epoch, db }: { epoch: number; db: number }): Keyspace | undefined {
