@@ -58,11 +58,13 @@ export class Prefetcher {
       this.#hashes[count++] = this.#hasher.hashAhead(key, slot);
     }
     // The arrays by slot miss the cache too. The shorter a loop, the more of its misses overlap.
+    const slots = this.#slots;
     let sum = 0;
-    for (let i = 0; i < count; i++) {
-      const slot = this.#slots[i]!;
-      sum ^= this.#index.touch(slot) ^ this.touchSlot(slot);
-      if (areWritten) sum ^= this.#accounts.keysIn(slot) ^ (this.#digests?.lowWordOf(slot) ?? 0);
+    for (let i = 0; i < count; i++) sum ^= this.#index.touch(slots[i]!);
+    for (let i = 0; i < count; i++) sum ^= this.touchSlot(slots[i]!);
+    if (areWritten) {
+      for (let i = 0; i < count; i++) sum ^= this.#accounts.keysIn(slots[i]!);
+      for (let i = 0; i < count; i++) sum ^= this.#digests?.lowWordOf(slots[i]!) ?? 0;
     }
     this.loaded = sum;
     for (let i = 0; i < count; i++) this.#index.expect(this.#slots[i]!, this.#hashes[i]!);
