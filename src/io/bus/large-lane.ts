@@ -69,20 +69,13 @@ export class LargeLane {
   }
 
   #takeFragment(batch: Batch, message: LargeMessage): void {
-    const opening = this.#taken === 0;
-    const capacity = opening ? MAX_PAYLOAD_BYTES - TOTAL_BYTES : MAX_PAYLOAD_BYTES;
     const from = this.#taken;
-    const to = Math.min(message.bytes, from + capacity);
-    if (opening) {
-      const header = Buffer.allocUnsafe(HEADER_BYTES + TOTAL_BYTES);
-      writeHeader(header, 0, OPENING, TOTAL_BYTES + to);
-      header.writeUInt32BE(message.bytes, HEADER_BYTES);
-      batch.add(header);
-    } else {
-      const header = Buffer.allocUnsafe(HEADER_BYTES);
-      writeHeader(header, 0, FRAGMENT, to - from);
-      batch.add(header);
-    }
+    const prefixBytes = from === 0 ? TOTAL_BYTES : 0;
+    const to = Math.min(message.bytes, from + MAX_PAYLOAD_BYTES - prefixBytes);
+    const header = Buffer.allocUnsafe(HEADER_BYTES + prefixBytes);
+    writeHeader(header, 0, from === 0 ? OPENING : FRAGMENT, prefixBytes + to - from);
+    if (from === 0) header.writeUInt32BE(message.bytes, HEADER_BYTES);
+    batch.add(header);
     addRange(batch, message, from, to);
     this.#taken = to;
     this.#queuedBytes -= to - from;

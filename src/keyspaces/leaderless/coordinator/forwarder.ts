@@ -46,8 +46,8 @@ interface PendingForward {
   readonly startedMs: number;
   /** The ring epoch whose candidates are tried. */
   readonly epoch: number;
-  /** Whether this node owned the slot at first. The session may then have seen whatever it has of the slot. */
-  readonly isFromOwner: boolean;
+  /** The epoch at which forwarding began. */
+  readonly firstEpoch: number;
   coordinator: Peer;
   /** Bit i: candidate i has been tried. The replicas come first, then the fallback replicas. */
   tried: number;
@@ -171,7 +171,6 @@ export class Forwarder {
     const [operation, last] = [operations[0]!, operations.at(-1)!];
     const replicas = keyspace.placement.replicasOf(operation.slot);
     const startedMs = clock.monotonicMs();
-    const coordinator = replicas[0]!;
     const pending = {
       keyspace,
       operation,
@@ -179,8 +178,8 @@ export class Forwarder {
       sink,
       startedMs,
       epoch: this.#context.epoch,
-      isFromOwner: keyspace.placement.ownsSlot(operation.slot),
-      coordinator,
+      firstEpoch: this.#context.epoch,
+      coordinator: replicas[0]!,
       tried: declined,
       notRun: declined,
       lastSentMs: startedMs,
@@ -210,12 +209,8 @@ export class Forwarder {
     this.#sendToNext(pending, id);
   }
 
-  #deliver(
-    id: number,
-    { operations, sink, startedMs }: PendingForward,
-    from: Peer,
-    outcomes: readonly Outcome[],
-  ): void {
+  #deliver(id: number, pending: PendingForward, from: Peer, outcomes: readonly Outcome[]): void {
+    const { operations, sink, startedMs } = pending;
     if (outcomes.length !== operations.length)
       throw new MalformedMessageError(`Cannot use ${outcomes.length} outcomes for ${operations.length} operations`);
     this.#pending.remove(id);
@@ -372,13 +367,13 @@ export class Forwarder {
     this.#fail(id, pending, { status: 'unavailable', reason });
   }
 
-  #encode(id: number, { keyspace, operations, isFromOwner }: PendingForward, to: Peer): Encoded {
+  /** A session may have seen whatever this node has as an owner, so an operation must not miss that either. */
+  #encode(id: number, { keyspace, operations, firstEpoch }: PendingForward, to: Peer): Encoded {
     const { forwardMessages, self: actor, epoch, clock, stamps } = this.#context;
     const vectorOf = (operation: KeyOperation): SlotVector => {
       const { slot, session = NO_ENTRIES } = operation;
-      return isFromOwner && dependsOnData(operation)
-        ? joinSlotVectors(keyspace.vectors.of(slot, to), session)
-        : session;
+      const mayHaveSeen = dependsOnData(operation) && (keyspace.placement.ownsSlot(slot) || epoch !== firstEpoch);
+      return mayHaveSeen ? joinSlotVectors(keyspace.vectors.of(slot, to), session) : session;
     };
     const afterStamp = keyspace.hasSessions ? stamps.last : undefined;
     const sentAtMs = this.#context.clusterVersion() >= SINCE.forwardedRuns ? Math.floor(clock.wallMs()) : undefined;
@@ -389,10 +384,8 @@ export class Forwarder {
   /** Coordinates locally, as a fallback replica or because this node now owns the slot. */
   #runHere({ keyspace, operation, operations, sink }: PendingForward, id: number): void {
     this.#pending.remove(id);
-    if (operations.length === 1) {
-      const only = sinkOf(sink, 0);
-      return this.#coordinator.run(keyspace, operation, this.#orElsewhere(keyspace, operation, only));
-    }
+    if (operations.length === 1)
+      return this.#coordinator.run(keyspace, operation, this.#orElsewhere(keyspace, operation, sinkOf(sink, 0)));
     const order: SlotOrder = new SlotOrder(operations, index => {
       const complete = (outcome: Outcome): void => {
         sinkOf(sink, index).complete(outcome);

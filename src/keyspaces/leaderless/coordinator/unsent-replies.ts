@@ -26,28 +26,18 @@ export class UnsentReplies {
 
   /** Sends the reply now or as soon as there is a link. A reply with a large value is sent now or not at all. */
   send(to: Peer, message: Encoded): void {
-    if (this.#context.respond(to, message) || message.body !== undefined) return;
-    this.#keep({ to, message: { head: Uint8Array.from(message.head), body: undefined }, sinceMs: this.#nowMs() });
+    const { clock, respond } = this.#context;
+    const { head, body } = message;
+    if (respond(to, message) || body !== undefined || this.#bytes + head.length > MAX_BYTES) return;
+    this.#bytes += head.length;
+    this.#unsent.push({ to, message: { head: Uint8Array.from(head), body }, sinceMs: clock.monotonicMs() });
   }
 
   tick(): void {
     if (this.#unsent.length === 0) return;
-    const latestMs = this.#nowMs() - this.#context.limits.requestTimeoutMs;
-    const unsent = this.#unsent;
-    this.#unsent = [];
-    this.#bytes = 0;
-    for (const each of unsent)
-      if (each.sinceMs > latestMs && !this.#context.respond(each.to, each.message)) this.#keep(each);
-  }
-
-  #keep(unsent: UnsentReply): void {
-    const bytes = this.#bytes + unsent.message.head.length;
-    if (bytes > MAX_BYTES) return;
-    this.#bytes = bytes;
-    this.#unsent.push(unsent);
-  }
-
-  #nowMs(): number {
-    return this.#context.clock.monotonicMs();
+    const { clock, limits, respond } = this.#context;
+    const latestMs = clock.monotonicMs() - limits.requestTimeoutMs;
+    this.#unsent = this.#unsent.filter(({ to, message, sinceMs }) => sinceMs > latestMs && !respond(to, message));
+    this.#bytes = this.#unsent.reduce((sum, { message }) => sum + message.head.length, 0);
   }
 }

@@ -76,9 +76,7 @@ export class WriteAdmission {
     if (!isFull && placement.writersOf(slot).every(({ alive }) => alive)) return undefined;
     const possible = keyspace.writeQuorum(slot, count);
     if (possible.need === 1 && !placement.isMoving(slot) && !durability.waitsForDisk) return undefined;
-    if (isFull) {
-      return { status: 'unavailable', reason: `${this.#pending.size} writes are waiting for replicas` };
-    }
+    if (isFull) return { status: 'unavailable', reason: `${this.#pending.size} writes are waiting for replicas` };
     for (const [i, peer] of placement.writersOf(slot).entries()) if (peer.alive) possible.add(i, false);
     if (possible.reached) return undefined;
     const fallbacks = this.#fallbacks.reachable(keyspace, slot);

@@ -125,7 +125,9 @@ export function applyForReader(
   if (!passesQuarantine(context, from, keyspace, slot, key, record)) return 'rejected';
   const hash = keyspace.store.hashOf(key);
   if (keyspace.collected.size > 0 && isCollected(keyspace, slot, hash, key, record)) {
-    refuse(context, from, keyspace, slot, hash, record);
+    const { counters, codec, epoch, send } = context;
+    counters.tombstonesRefused++;
+    send(from, codec.encode(Collected, { epoch, db: keyspace.db, entry: { slot, hash, ...versionOf(record) } }));
     return 'same';
   }
   const store = keyspace.storeOf(slot);
@@ -146,16 +148,4 @@ function isCollected(
 ): boolean {
   const isKnown = store.find(slot, hash, key) === NO_RECORD && collected.has(slot, hash, versionOf(record));
   return isKnown && !store.fieldMaps.mayOutlive(slot, key);
-}
-
-function refuse(
-  { counters, codec, epoch, send }: ReplicationContext,
-  from: Peer,
-  { db }: Keyspace,
-  slot: number,
-  hash: number,
-  record: StoredRecord,
-): void {
-  counters.tombstonesRefused++;
-  send(from, codec.encode(Collected, { epoch, db, entry: { slot, hash, ...versionOf(record) } }));
 }
