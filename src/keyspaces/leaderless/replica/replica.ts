@@ -41,7 +41,7 @@ import { applyRemoteRecord, passesQuarantine, type ReplicationContext } from '..
 import type { Flushes } from '../whole-keyspace/flushes.ts';
 import type { Relay } from './relay.ts';
 
-/** The first acknowledgements of a long transaction do not wait for its last record. */
+/** Keeps the acknowledgement of a long transaction short enough to overtake large values. */
 const MAX_STORED_BYTES = 16_384;
 
 /** The replica's side of reads and writes: it stores what coordinators send and reports what it holds. */
@@ -50,7 +50,8 @@ export class Replica {
   readonly #relay: Relay;
   readonly #flushes: Flushes;
   readonly #stored = new BatchWriter(MessageType.stored);
-  #isInBatch = false;
+  /** The peer whose batch is being handled, if it can read `stored`. */
+  #batchSender: Peer | undefined;
 
   constructor(context: ReplicationContext, relay: Relay, flushes: Flushes) {
     this.#context = context;
@@ -60,11 +61,11 @@ export class Replica {
 
   /** The records that the action receives from the peer, and that are stored at once, get one acknowledgement. */
   acknowledgeTogether(from: Peer, action: () => void): void {
-    this.#isInBatch = this.#context.clusterVersion() >= SINCE.batchedAcks;
+    if (this.#context.clusterVersion() >= SINCE.batchedAcks) this.#batchSender = from;
     try {
       action();
     } finally {
-      this.#isInBatch = false;
+      this.#batchSender = undefined;
       if (this.#stored.byteLength > 0) this.#context.sendBatched(from, this.#stored.take());
     }
   }
@@ -241,7 +242,8 @@ export class Replica {
           : 'stored';
     const stamp = status === 'behind' ? keyspace.maxStamp(slot, key) : stampOf(record);
     const unobserved = outcome === 'behind' ? undefined : unobservedBy(keyspace, slot, key, record);
-    if (this.#isInBatch && status === 'stored' && unobserved === undefined && keyspace.durability.mayAcknowledge) {
+    const isPlain = status === 'stored' && unobserved === undefined;
+    if (isPlain && from === this.#batchSender && keyspace.durability.mayAcknowledge) {
       writeStored(this.#stored.next(), id, stamp);
       if (this.#stored.byteLength >= MAX_STORED_BYTES) this.#context.sendBatched(from, this.#stored.take());
     } else this.#sendReplicated(from, keyspace, { id, status, stamp, unobserved });
