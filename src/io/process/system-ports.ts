@@ -1,5 +1,6 @@
 import { randomFillSync } from 'node:crypto';
 import { machine, release, totalmem, type } from 'node:os';
+import { performance } from 'node:perf_hooks';
 import { getHeapStatistics } from 'node:v8';
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { Random } from '../../lib/ports/random.ts';

@@ -11,6 +11,15 @@ import { packageVersion } from '../package-version.ts';
 import type { Certificates } from '../tls/certificates.ts';
 import type { DescriptorBudget } from './open-files.ts';
 
+/** A getter for a setting that every write reads. A `Config` is a hash table in V8, so it is read only after a change. */
+function derived<T>(live: LiveConfig, derive: (config: Config) => T): () => T {
+  let [config, value] = [live.current, derive(live.current)];
+  return () => {
+    if (config !== live.current) [config, value] = [live.current, derive(live.current)];
+    return value;
+  };
+}
+
 /** Builds the options of a node that listens on these addresses. Mutable settings are getters on the live config. */
 export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: BusAddress): NodeOptions {
   const config = live.current;
@@ -37,7 +46,7 @@ export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: B
           reads: keyspace.reads ?? config.reads,
         },
         {
-          maxMemoryBytes: () => live.current.keyspaces[index]!.maxMemoryBytes || live.current.maxmemory,
+          maxMemoryBytes: derived(live, ({ keyspaces, maxmemory }) => keyspaces[index]!.maxMemoryBytes || maxmemory),
           evictionPolicy: () => live.current.keyspaces[index]!.evictionPolicy ?? live.current['maxmemory-policy'],
         },
       ),

@@ -1,32 +1,50 @@
+/** Searching this many numbers costs less than a `Map`, which is rebuilt several times as a pipeline fills and drains it. */
+const MAX_SINGLES = 32;
+
 /** A sparse counter per slot. */
 export class SlotCounts {
+  /** Slots whose count is 1. All others are in `#counts`. */
+  readonly #singles: number[] = [];
   readonly #counts = new Map<number, number>();
 
   /** The number of slots with a positive count. */
   get size(): number {
-    return this.#counts.size;
+    return this.#singles.length + this.#counts.size;
   }
 
   /** The slots with a positive count. */
   keys(): Iterable<number> {
-    return this.#counts.keys();
+    return [...this.#singles, ...this.#counts.keys()];
   }
 
   has(slot: number): boolean {
-    return this.#counts.has(slot);
+    return this.countOf(slot) > 0;
   }
 
   countOf(slot: number): number {
-    return this.#counts.get(slot) ?? 0;
+    if (this.#singles.includes(slot)) return 1;
+    return this.#counts.size === 0 ? 0 : (this.#counts.get(slot) ?? 0);
   }
 
   add(slot: number): void {
-    this.#counts.set(slot, this.countOf(slot) + 1);
+    const count = this.countOf(slot);
+    if (count === 0 && this.#singles.length < MAX_SINGLES) return void this.#singles.push(slot);
+    this.#removeSingle(slot);
+    this.#counts.set(slot, count + 1);
   }
 
   remove(slot: number): void {
+    if (this.#removeSingle(slot)) return;
     const left = this.#counts.get(slot)! - 1;
     if (left === 0) this.#counts.delete(slot);
     else this.#counts.set(slot, left);
+  }
+
+  #removeSingle(slot: number): boolean {
+    const at = this.#singles.indexOf(slot);
+    if (at < 0) return false;
+    const last = this.#singles.pop()!;
+    if (last !== slot) this.#singles[at] = last;
+    return true;
   }
 }
