@@ -72,7 +72,7 @@ export class LeaderlessSession implements SessionState {
     const { placement, vectors } = this.#keyspace;
     // While this node owns the slot, it adds its vector to every operation that it forwards.
     if (this.#served?.has(slot) && !(this.#context.isSettled && placement.ownsSlot(slot)))
-      this.#join(slot, vectors.of(slot));
+      this.#add(slot, vectors.of(slot));
     const session = this.#vectors.size > 0 && dependsOnData(operation) ? this.#vectorOf(slot) : NO_ENTRIES;
     return session.length === 0 ? operation : { ...operation, session };
   }
