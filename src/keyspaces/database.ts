@@ -26,21 +26,25 @@ export const NEEDS_PEERS: unique symbol = Symbol('needs peers');
 /** One keyspace, as sessions, commands and `INFO` see it. Only the engine knows how it is replicated. */
 export type Database = KeyedDatabase | StrongDatabase;
 
-/** Reads whose replies are encoded, and wait for another owner to confirm their versions. */
+/** Reads that wait for another owner to confirm their versions. */
 export interface TentativeReads {
   /** Called once for each read, in order. One that is not confirmed must be run again, with `unconfirmedSinceMs`. */
   settle(isConfirmed: boolean, startedMs: number): void;
 }
 
-export interface TentativeReader {
-  readonly maxValueBytes: number;
-  /**
-   * Encodes the reply for a value that is valid only during the call.
-   *
-   * @param previous those that precede the read in its message. It may join them.
-   */
-  accept(slot: number, key: Buffer, found: LiveValue, previous: TentativeReads | undefined): TentativeReads;
-}
+/**
+ * Encodes the reply to a read from this node's records.
+ *
+ * @param found the key's string, which is valid only during the call; undefined for a collection.
+ * @param previous the reads that precede this one in its message. It may join them.
+ * @returns undefined to leave the read to an ordinary operation.
+ */
+export type TentativeReader = (
+  slot: number,
+  key: Buffer,
+  found: LiveValue | undefined,
+  previous: TentativeReads | undefined,
+) => TentativeReads | undefined;
 
 /** A keyspace that replicates operations on single keys: `eventual`, `quorum` or `mirror`. */
 export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
@@ -65,11 +69,12 @@ export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
    * @returns the live string, or undefined for a missing key; valid until the caller returns.
    */
   findHere(slot: number, key: Buffer, need: number, session?: SessionState): LiveValue | undefined | typeof NEEDS_PEERS;
-  /** Like `findHere`, for a transaction that only reads one collection: it has nothing to wait for, and executes at once. */
-  executeHere?(transaction: SlotTransaction, need: number, session?: SessionState): Outcome | typeof NEEDS_PEERS;
+  /** `Transactions.read`, if the read has no other node to wait for. */
+  executeHere?(transaction: SlotTransaction, need: number, session?: SessionState): Outcome | undefined;
   /**
-   * The fast path of a read at R = 2 without a session. If this node holds a short, live string, it passes that to the
-   * reader and returns true; otherwise it does nothing.
+   * The fast path of a read at R = 2 without a session, of a string or collection that this node holds.
+   *
+   * @returns whether the reader has taken the read.
    */
   tryReadTentatively?(slot: number, key: Buffer, need: ReplicaCount, reader: TentativeReader): boolean;
   /**

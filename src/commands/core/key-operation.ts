@@ -20,6 +20,8 @@ interface OperationBase {
   readonly witnesses?: readonly ActorIndex[] | undefined;
   /** The Unix time after which a write must get no timestamp. */
   readonly deadlineMs?: number | undefined;
+  /** Set if a tentative read of the key was not confirmed: when that began, in monotonic milliseconds. */
+  readonly unconfirmedSinceMs?: number | undefined;
 }
 
 export interface ReadOperation extends OperationBase {
@@ -30,8 +32,6 @@ export interface ReadOperation extends OperationBase {
    * For a longer value, only length and expiry are sent to the client's node. 0 if the command does not need the value.
    */
   readonly maxValueBytes: number;
-  /** Set if a tentative read of the key was not confirmed: when that began, in monotonic milliseconds. */
-  readonly unconfirmedSinceMs?: number;
 }
 
 /** A `maxValueBytes` that no value exceeds. */

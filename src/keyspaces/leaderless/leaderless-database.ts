@@ -33,7 +33,6 @@ import type { Eviction } from '../eviction/eviction.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import type { Run, RunForwarder, Runs } from '../runs.ts';
 import { describeVersion } from '../stored-version.ts';
-import { ONLY_READS } from '../transactions/effect.ts';
 import type { Transactions } from '../transactions/transactions.ts';
 import type { CatchUp } from './anti-entropy/catch-up.ts';
 import type { Route } from './coordinator/first-owners.ts';
@@ -135,14 +134,14 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
     return isKnown || keyspace.isSoleReplica ? undefined : NEEDS_PEERS;
   }
 
-  executeHere(transaction: SlotTransaction, need: number, state?: LeaderlessSession): Outcome | typeof NEEDS_PEERS {
+  executeHere(transaction: SlotTransaction, need: number, state?: LeaderlessSession): Outcome | undefined {
     const keyspace = this.#keyspace;
     const { slot, key } = transaction;
-    if (need !== 1 || !keyspace.canReadLocally(slot) || keyspace.defersToPeers) return NEEDS_PEERS;
+    if (need !== 1 || !keyspace.canReadLocally(slot) || keyspace.defersToPeers) return undefined;
     const { ref } = keyspace.store.seek(key);
-    if (ref !== 0 || !keyspace.collections.has(slot, key)) return NEEDS_PEERS;
-    if (state?.mayRead(slot) === false) return NEEDS_PEERS;
-    return this.transactions.run(transaction, ONLY_READS).outcome;
+    if (ref !== 0 || !keyspace.collections.has(slot, key)) return undefined;
+    if (state?.mayRead(slot) === false) return undefined;
+    return this.transactions.read(transaction);
   }
 
   tryReadTentatively(slot: number, key: Buffer, need: ReplicaCount, reader: TentativeReader): boolean {

@@ -23,14 +23,6 @@ export interface Rules {
   readonly repeatsDeletions: boolean;
 }
 
-/** Any rules suit a transaction without changes. */
-export const ONLY_READS: Rules = {
-  hasPeers: false,
-  deletesMissingKeys: false,
-  deletesMissingFields: false,
-  repeatsDeletions: false,
-};
-
 /** A transaction's effect. The caller applies the changes in order within one event-loop iteration, or calls `discard`. */
 export interface Effect {
   readonly outcome: Outcome;

@@ -53,6 +53,9 @@ export interface Run {
   readonly keys: Map<string, AccessedKey>;
   edits: ReadonlyMap<string, KeyEdits>;
   readonly publications: Publication[];
+  /** The keys that its reading commands have found and missed. */
+  hits: number;
+  misses: number;
   /** Why it was aborted. */
   error: string | undefined;
 }
@@ -154,6 +157,8 @@ export class TransactionRunner implements ChangeListener {
       keys: new Map(),
       edits: NO_EDITS,
       publications: [],
+      hits: 0,
+      misses: 0,
       error: undefined,
       first: keys[0],
       load,
@@ -361,7 +366,7 @@ export class TransactionRunner implements ChangeListener {
     }
     const found = this.cache.find(accessed.state.key);
     if (isSizeQuery(call, found?.type)) this.#size = accessed.size;
-    if (!command.isWrite) return this.#host.countReads(found ? 1 : 0, found ? 0 : 1);
+    if (!command.isWrite) return void (found ? run.hits++ : run.misses++);
     accessed.mayHaveChanged = true;
     accessed.mayBeOverwritten ||= !changesOnlyFields(call);
     accessed.history.willRun(command, found);

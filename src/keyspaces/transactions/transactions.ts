@@ -85,13 +85,26 @@ export class Transactions {
    */
   runWithoutKeys(transaction: Transaction, sink: OutcomeSink): Buffer | undefined {
     const { clock, stamps } = this.#host;
-    const run = this.#run(transaction, clock.wallMs(), commandTimeOf(clock, stamps));
+    const run = this.#run(transaction, clock.wallMs(), commandTimeOf(clock, stamps).nowMs);
     this.#release(run, false);
+    this.#host.countReads(run.hits, run.misses);
     const [first] = run.keys.values();
     if (first !== undefined) return first.state.key;
     const isAwaited = transaction.census !== undefined;
     this.#publisher.begin(run.publications, undefined, isAwaited, sink).sink.complete(outcomeOf(run));
     return undefined;
+  }
+
+  /**
+   * Runs a call that only reads, while there are no keyspace events. The caller counts it as a hit if it uses the outcome.
+   *
+   * @returns undefined if the key does not exist.
+   */
+  read(transaction: SlotTransaction): Outcome | undefined {
+    const wallMs = this.#host.clock.wallMs();
+    const run = this.#run(transaction, wallMs, collectionTime(wallMs, this.#host.stamps), transaction.call);
+    this.#release(run, false);
+    return run.hits === 0 ? undefined : outcomeOf(run, transaction.key);
   }
 
   /** Runs a transaction on this replica's records, without changing them. */
@@ -104,7 +117,8 @@ export class Transactions {
     const { clock, stamps } = this.#host;
     let time = commandTimeOf(clock, stamps);
     for (let wallMs = clock.wallMs(); ; wallMs = time.nowMs) {
-      const run = this.#run(operation, wallMs, time, call);
+      const run = this.#run(operation, wallMs, time.nowMs, call);
+      this.#host.countReads(run.hits, run.misses);
       const changes = this.#changesOf(operation, run, time, rules);
       const effect = this.#effectOf(operation, run, changes);
       const isAdding = bytesAddedBy(changes) !== undefined;
@@ -167,7 +181,7 @@ export class Transactions {
     return this.#runner;
   }
 
-  #run(transaction: Transaction, wallMs: number, { nowMs }: CommandTime, call?: Call): Run {
+  #run(transaction: Transaction, wallMs: number, nowMs: number, call?: Call): Run {
     const { store, collections } = this.#replica;
     const load = (key: Buffer, name: string): AccessedKey =>
       new AccessedKey(store, collections, collections.stateOf(key, nowMs), name, wallMs);
@@ -238,7 +252,8 @@ function outcomeOf({ reply, error, keys }: Run, first?: Uint8Array): Outcome {
   const otherKeys = [];
   let expiryAtMs = NEVER;
   for (const accessed of keys.values())
-    if (first !== undefined && accessed.state.key.equals(first)) expiryAtMs = accessed.expiryAtMs;
+    if (first !== undefined && (accessed.state.key === first || accessed.state.key.equals(first)))
+      expiryAtMs = accessed.expiryAtMs;
     else otherKeys.push(accessed.state.key);
   return otherKeys.length === 0
     ? { status: 'replied', reply, expiryAtMs }

@@ -1,8 +1,8 @@
-import { ANY_LENGTH, type ReadOperation } from '../../commands/core/key-operation.ts';
+import { ANY_LENGTH, type KeyOperation, type SlotTransaction } from '../../commands/core/key-operation.ts';
 import type { KeyedDatabase, TentativeReader, TentativeReads } from '../../keyspaces/database.ts';
 import type { ReplicaCount } from '../../lib/replica-count.ts';
+import { isErrorReply, writeReply } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
-import type { LiveValue } from '../../storage/operations/outcome.ts';
 import type { ClientCounters } from './client-counters.ts';
 import { OPERATION_COST, type OperationWindow } from './operation-window.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
@@ -16,45 +16,61 @@ export interface ReadRunHost {
   readonly window: OperationWindow;
   readonly inFlight: SlotCounts;
   readonly counters: ClientCounters;
-  /** Runs a `GET` as an ordinary operation, which fills the reply. */
-  readAgain(database: KeyedDatabase, operation: ReadOperation, pending: PendingReply): void;
+  /** Runs a read as an ordinary operation, which fills the reply. */
+  readAgain(database: KeyedDatabase, operation: KeyOperation, pending: PendingReply): void;
   onProgress(): void;
 }
 
 /**
- * The fast path of `GET` at R = 2. The reply is encoded at once from this node's record, and held until a second owner
- * has confirmed the version. Consecutive `GET`s that travel in one message form a run, which has one position in the
- * reply queue, so a confirmed pipeline completes without another look at its keys.
+ * The fast path at R = 2 of `GET`, and of the commands that read one collection. The reply is encoded at once from this
+ * node's records, and held until a second owner has confirmed their version. Consecutive reads that travel in one
+ * message form a run, which has one position in the reply queue, so a confirmed pipeline completes without another look
+ * at its keys.
  */
-export class ReadRuns implements TentativeReader {
-  /** The flow control charges every read for at least this much. */
-  readonly maxValueBytes = OPERATION_COST;
+export class ReadRuns {
   readonly #host: ReadRunHost;
 
   constructor(host: ReadRunHost) {
     this.#host = host;
   }
 
-  accept(slot: number, key: Buffer, found: LiveValue, previous: TentativeReads | undefined): TentativeReads {
-    const host = this.#host;
-    const joins = previous instanceof ReadRun && host.replies.deferWith(previous.pending);
-    const run = joins ? previous : new ReadRun(host);
-    run.add(slot, key, found);
-    return run;
+  /** Takes a `GET` of a short value. */
+  readonly ofGet: TentativeReader = (slot, key, found, previous) => {
+    if (found === undefined || found.length > OPERATION_COST) return undefined;
+    const run = this.#runAfter(previous);
+    found.writeValue(run.encoded);
+    return run.add(slot, key, OPERATION_COST);
+  };
+
+  /** Takes a command on a collection, unless it fails: an error counts in the statistics as soon as it is encoded. */
+  ofCall(transaction: SlotTransaction): TentativeReader {
+    return (slot, _key, found, previous) => {
+      const outcome = found === undefined ? this.#host.selected.keyed!.transactions!.read(transaction) : undefined;
+      if (outcome?.status !== 'replied' || isErrorReply(outcome.reply)) return undefined;
+      const run = this.#runAfter(previous);
+      writeReply(run.encoded, outcome.reply);
+      return run.add(slot, transaction, Math.max(OPERATION_COST, outcome.reply.length));
+    };
+  }
+
+  #runAfter(previous: TentativeReads | undefined): ReadRun {
+    const joins = previous instanceof ReadRun && this.#host.replies.deferWith(previous.pending);
+    return joins ? previous : new ReadRun(this.#host);
   }
 }
 
 class ReadRun implements TentativeReads {
   readonly pending: PendingReply;
+  readonly encoded: ReplyWriter;
   readonly #host: ReadRunHost;
   /** The connection may select another keyspace or level before the run ends. */
   readonly #database: KeyedDatabase;
   readonly #need: ReplicaCount;
-  readonly #encoded: ReplyWriter;
-  /** For each read: its slot, its key, and where its reply ends in `#encoded`. */
+  /** For each read: its slot, the key of a `GET` or the transaction of another command, and where its reply ends in `encoded`. */
   readonly #slots: number[] = [];
-  readonly #keys: Buffer[] = [];
+  readonly #reads: (Buffer | SlotTransaction)[] = [];
   readonly #ends: number[] = [];
+  #cost = 0;
   #settled = 0;
   /** The indexes of the reads that were not confirmed. */
   #unconfirmed: Set<number> | undefined;
@@ -63,17 +79,19 @@ class ReadRun implements TentativeReads {
     this.#host = host;
     this.#database = host.selected.keyed!;
     this.#need = host.selected.readLevel;
-    this.#encoded = host.replies.sideWriter();
+    this.encoded = host.replies.sideWriter();
     this.pending = host.replies.defer();
   }
 
-  add(slot: number, key: Buffer, found: LiveValue): void {
-    this.#host.window.reserve(OPERATION_COST);
+  /** Call this after encoding the read's reply. @param cost for the flow control. */
+  add(slot: number, read: Buffer | SlotTransaction, cost: number): this {
+    this.#host.window.reserve(cost);
     this.#host.inFlight.add(slot);
-    found.writeValue(this.#encoded);
+    this.#cost += cost;
     this.#slots.push(slot);
-    this.#keys.push(key);
-    this.#ends.push(this.#encoded.byteLength);
+    this.#reads.push(read);
+    this.#ends.push(this.encoded.byteLength);
+    return this;
   }
 
   settle(isConfirmed: boolean, startedMs: number): void {
@@ -83,20 +101,21 @@ class ReadRun implements TentativeReads {
     const { window, inFlight, counters, replies } = this.#host;
     for (const slot of this.#slots) inFlight.remove(slot);
     counters.countReads(count - (this.#unconfirmed?.size ?? 0), 0);
-    window.release(count * OPERATION_COST);
-    if (this.#unconfirmed === undefined) replies.fill(this.pending, append, this.#encoded);
+    window.release(this.#cost);
+    if (this.#unconfirmed === undefined) replies.fill(this.pending, append, this.encoded);
     else this.#split(this.#unconfirmed, startedMs);
     window.startQueued();
     this.#host.onProgress();
   }
 
   /** Keeps the confirmed replies, and reads the other keys again. */
-  #split(unconfirmed: ReadonlySet<number>, startedMs: number): void {
-    const encoded = this.#encoded.takeCopy();
-    const read = { kind: 'read', db: this.#database.policy.db, need: this.#need, maxValueBytes: ANY_LENGTH } as const;
+  #split(unconfirmed: ReadonlySet<number>, unconfirmedSinceMs: number): void {
+    const encoded = this.encoded.takeCopy();
+    const get = { kind: 'read', db: this.#database.policy.db, need: this.#need, maxValueBytes: ANY_LENGTH } as const;
     for (const [i, pending] of this.#host.replies.split(this.pending).entries()) {
-      const operation = { ...read, slot: this.#slots[i]!, key: this.#keys[i]!, unconfirmedSinceMs: startedMs };
-      if (unconfirmed.has(i)) this.#host.readAgain(this.#database, operation, pending);
+      const read = this.#reads[i]!;
+      const operation = Buffer.isBuffer(read) ? { ...get, slot: this.#slots[i]!, key: read } : read;
+      if (unconfirmed.has(i)) this.#host.readAgain(this.#database, { ...operation, unconfirmedSinceMs }, pending);
       else pending.fill(reply => reply.copy(encoded.subarray(this.#ends[i - 1] ?? 0, this.#ends[i])));
     }
   }

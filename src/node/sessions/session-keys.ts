@@ -8,7 +8,7 @@ import {
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { replyValue } from '../../commands/core/replies.ts';
 import { SLICE_SIZE } from '../../commands/core/time-slicing.ts';
-import { type KeyedDatabase, NEEDS_PEERS } from '../../keyspaces/database.ts';
+import { type KeyedDatabase, NEEDS_PEERS, type TentativeReader } from '../../keyspaces/database.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import { isLfu } from '../../protocol/redis/eviction-policy.ts';
@@ -82,7 +82,7 @@ export class SessionKeys implements CrdtKeys {
       inFlight: this.#inFlight,
       counters: environment.counters,
       readAgain: (database, operation, pending) => {
-        const write = this.#readReplyOf('value', replyValue);
+        const write = operation.kind === 'transaction' ? replyOf : this.#readReplyOf('value', replyValue);
         this.#runIn(database, undefined, operation, outcome => replies.fill(pending, write, outcome));
       },
       onProgress,
@@ -162,18 +162,18 @@ export class SessionKeys implements CrdtKeys {
     const { member, counters } = this.#environment;
     if (member.unavailableReason !== undefined || this.#isInOpenRun(slot))
       return this.#readFromPeers(slot, key, wanted, project);
-    if (readNeed > 1 && project === replyValue && this.#tryReadTentatively(slot, key)) return;
+    if (readNeed > 1 && project === replyValue && this.#tryReadTentatively(slot, key, this.#readRuns.ofGet)) return;
     const found = keyed!.findHere(slot, key, readNeed, sessionState);
     if (found === NEEDS_PEERS) return this.#readFromPeers(slot, key, wanted, project);
     counters.countRead(found);
     project(this.#replies.current, found);
   }
 
-  #tryReadTentatively(slot: number, key: Buffer): boolean {
+  #tryReadTentatively(slot: number, key: Buffer, reader: TentativeReader): boolean {
     const { keyed, readLevel, sessionState } = this.#selected;
     // `HOTKEYS` needs the size of each reply.
     if (sessionState !== undefined || this.#environment.hotKeys.isActive || this.#window.isFull) return false;
-    return keyed!.tryReadTentatively?.(slot, key, readLevel, this.#readRuns) === true;
+    return keyed!.tryReadTentatively?.(slot, key, readLevel, reader) === true;
   }
 
   #readFromPeers(slot: number, key: Buffer, wanted: ReadMode, project: ReadReply): void {
@@ -287,12 +287,16 @@ export class SessionKeys implements CrdtKeys {
 
   call(args: readonly Buffer[], command = this.#environment.table.lookupCall(args)!): void {
     const { keyed, readNeed, sessionState } = this.#selected;
-    const { member, keyspaceEvents } = this.#environment;
+    const { member, keyspaceEvents, counters } = this.#environment;
     const transaction = this.#transactionOf(command, args);
+    const { slot, keys } = transaction;
     const mayBeLocal = !command.isWrite && member.unavailableReason === undefined && !keyspaceEvents.hasCommandEvents;
+    if (mayBeLocal && readNeed > 1 && this.#tryReadTentatively(slot, keys[0]!, this.#readRuns.ofCall(transaction)))
+      return;
     const outcome = mayBeLocal ? keyed!.executeHere?.(transaction, readNeed, sessionState) : undefined;
-    if (outcome === undefined || outcome === NEEDS_PEERS) this.#runForReply(transaction, replyOf);
-    else replyOf(this.#replies.current, outcome);
+    if (outcome === undefined) return this.#runForReply(transaction, replyOf);
+    counters.countReads(1, 0);
+    replyOf(this.#replies.current, outcome);
   }
 
   #transactionOf(command: RegisteredCommand, args: readonly Buffer[]): SlotTransaction {

@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
+import { TransactionRunner } from '../../../src/keyspaces/transactions/transaction-runner.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { sum } from '../../../src/lib/sum.ts';
 import { OPERATION_COST, OperationWindow } from '../../../src/node/sessions/operation-window.ts';
@@ -84,5 +85,44 @@ describe('Pipelined quorum GETs', () => {
     expect(held()).toBe(GETS.length * OPERATION_COST);
     nodes.settle();
     expect(held()).toBe(0);
+  });
+});
+
+describe('Pipelined quorum reads of collections', () => {
+  const READS = ['HGET h f', 'GET a', 'SMEMBERS s', 'ZSCORE z m'];
+
+  function withCollections() {
+    const { nodes, client } = filled();
+    client.pipeline(['HSET h f old', 'SADD s x', 'ZADD z 7 m']);
+    nodes.advance(200);
+    return { nodes, client };
+  }
+
+  it('run at once, and reply when another owner has confirmed them', () => {
+    const { nodes, client } = withCollections();
+    const runs = vi.spyOn(TransactionRunner.prototype, 'run');
+    client.sendTogether(READS);
+    expect([runs.mock.calls.length, client.received()]).toEqual([3, '']);
+    nodes.settle();
+    expect([runs.mock.calls.length, plain(client.received())]).toEqual([3, 'old 1 x 7']);
+  });
+
+  it('run again after a write that this node has missed, and count each command and error once', () => {
+    const { nodes, client } = withCollections();
+    setWithoutN1(nodes, 'HSET h f newer');
+    expect(plain(client.pipeline([...READS, 'SCARD h']))).toMatch(/^newer 1 x 7 -WRONGTYPE/);
+    expect(client.call('INFO stats')).toContain('keyspace_hits:5 ');
+    expect(client.call('INFO errorstats')).toContain('errorstat_WRONGTYPE:count=1');
+  });
+
+  it('count a long reply towards the flow control', () => {
+    const { nodes, client } = withCollections();
+    client.call(`HSET h f ${'x'.repeat(10 * OPERATION_COST)}`);
+    const reserve = vi.spyOn(OperationWindow.prototype, 'reserve');
+    const release = vi.spyOn(OperationWindow.prototype, 'release');
+    client.sendTogether(['HGET h f']);
+    expect(sum(reserve.mock.calls.flat())).toBeGreaterThan(10 * OPERATION_COST);
+    nodes.settle();
+    expect(sum(release.mock.calls.flat())).toBe(sum(reserve.mock.calls.flat()));
   });
 });

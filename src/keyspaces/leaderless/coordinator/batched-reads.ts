@@ -1,13 +1,11 @@
 import { MIN_HEDGE_DELAY_MS } from '../../../cluster/peers/latency.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import type { ReadOperation } from '../../../commands/core/key-operation.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { Digest } from '../../../storage/merkle/contribution.ts';
-import type { OutcomeSink } from '../../../storage/operations/outcome.ts';
 import { StoredValue } from '../../../storage/operations/stored-value.ts';
-import { MAX_EXPECTED, NO_RECORD, type RecordRef, type RecordStore } from '../../../storage/record-store.ts';
+import { NO_RECORD, type RecordRef, type RecordStore } from '../../../storage/record-store.ts';
 import { isSameVersion, type KnownVersion, storedVersionOf } from '../../../storage/records/versions.ts';
 import type { TentativeReader, TentativeReads } from '../../database.ts';
 import { firstOperationId } from '../../operation-id.ts';
@@ -22,26 +20,17 @@ import { isPreferredReplica, isReady } from './replica-selection.ts';
 const MAX_READS = 512;
 const MAX_BYTES = 16_384;
 
-export interface ClientRead {
-  readonly keyspace: Keyspace;
-  readonly operation: ReadOperation;
-  readonly sink: OutcomeSink;
-}
-
-/** A read of a key of which this node holds a live version. */
-interface WaitingRead extends ClientRead {
-  readonly hash: number;
-  readonly version: KnownVersion;
-}
-
-/** One for each key. Consecutive tentative reads may share an object. */
-type BatchEntry = WaitingRead | TentativeReads;
+/** What the peer is to confirm: the version of a live string, or the digest of a key that has only fields. */
+type Held =
+  | { readonly version: KnownVersion; readonly fields?: undefined }
+  | { readonly version?: undefined; readonly fields: Digest };
 
 interface Batch {
   readonly peer: Peer;
   readonly keyspace: Keyspace;
   readonly startedMs: number;
-  readonly reads: BatchEntry[];
+  /** One for each key. Consecutive reads may share an object. */
+  readonly reads: TentativeReads[];
 }
 
 /** The message that collects this event-loop iteration's reads for one peer. */
@@ -54,23 +43,21 @@ interface NextMessage {
 
 /**
  * The fast path for reads with R = 2 of keys that this node owns and holds: it can reply as soon as one other owner
- * confirms the same version. All such requests to one peer in one event-loop iteration are batched into one message,
- * and so are the responses.
+ * confirms the same version, or the same digest of a collection. All such requests to one peer in one event-loop
+ * iteration are batched into one message, and so are the responses.
  *
  * If the peer holds another version, is rebuilding, or is late, the key falls back to `ReadCoordinator`.
  */
 export class BatchedReads {
   readonly #context: ReplicationContext;
-  readonly #readUnbatched: (read: ClientRead, startedMs: number) => void;
   readonly #pending: DeadlineQueue<Batch>;
   readonly #found = new StoredValue();
   readonly #next = new Map<Peer, NextMessage>();
   #willSend = false;
   #size = 0;
 
-  constructor(context: ReplicationContext, readUnbatched: (read: ClientRead, startedMs: number) => void) {
+  constructor(context: ReplicationContext) {
     this.#context = context;
-    this.#readUnbatched = readUnbatched;
     this.#pending = new DeadlineQueue(firstOperationId(context));
   }
 
@@ -79,22 +66,27 @@ export class BatchedReads {
     return this.#size;
   }
 
-  /** @returns false if the read cannot be batched. */
-  add(read: ClientRead): boolean {
-    const { keyspace, operation } = read;
-    const { slot, key, need, witnesses } = operation;
-    const next = witnesses === undefined ? this.#messageFor(keyspace, slot, need) : undefined;
-    if (next === undefined) return false;
+  /**
+   * @param done is called once. Unless the read is confirmed, it must be run again.
+   * @returns false if the read cannot be batched.
+   */
+  add(keyspace: Keyspace, { slot, key, need, witnesses }: KeyRead, done: TentativeReads['settle']): boolean {
     const { store } = keyspace;
-    const hash = store.hashOf(key);
-    const version = this.#confirmableVersionOf(store, store.find(slot, hash, key));
-    if (version === undefined) return false;
-    this.#append(next, keyspace, key, version, { ...read, hash, version });
+    const next = witnesses === undefined ? this.#messageFor(keyspace, slot, need) : undefined;
+    const held = next && this.#heldOf(keyspace, key, store.seek(key).ref);
+    if (next === undefined || held === undefined) return false;
+    const settle = (isConfirmed: boolean, startedMs: number): void => {
+      const { ref } = store.seek(key);
+      const isUnchanged = held.fields ? ref === NO_RECORD : isSameVersion(held.version, this.#versionAt(store, ref));
+      if (isConfirmed && isUnchanged) keyspace.reads.record(slot);
+      done(isConfirmed && isUnchanged, startedMs);
+    };
+    this.#append(next, keyspace, key, held, { settle });
     return true;
   }
 
   /**
-   * Like `add`, but the reader gets the value at once. That is as good as a later one: this node has held it during
+   * Like `add`, but the reader reads the key at once. That is as good as later: this node has held that state during
    * the read, and the peer's confirmation makes it a quorum.
    */
   addTentative(keyspace: Keyspace, slot: number, key: Buffer, need: ReplicaCount, reader: TentativeReader): boolean {
@@ -102,32 +94,11 @@ export class BatchedReads {
     if (next === undefined) return false;
     const { store } = keyspace;
     const ref = store.find(slot, store.hashOf(key), key);
-    const version = this.#confirmableVersionOf(store, ref);
-    if (version === undefined || store.records.valueLength(ref) > reader.maxValueBytes) return false;
+    const held = this.#heldOf(keyspace, key, ref);
+    const reads = held && reader(slot, key, held.version && this.#found.at(store, ref), next.batch?.reads.at(-1));
+    if (held === undefined || reads === undefined) return false;
     keyspace.reads.record(slot);
-    const last = next.batch?.reads.at(-1);
-    const reads = reader.accept(slot, key, this.#found.at(store, ref), last && isTentative(last) ? last : undefined);
-    this.#append(next, keyspace, key, version, reads);
-    return true;
-  }
-
-  /**
-   * Like `add`, for a collection. The peer confirms the digest of its fields.
-   *
-   * @param done is called once. Unless the read is confirmed, it must be run again.
-   */
-  addCollection(keyspace: Keyspace, { slot, key, need, witnesses }: KeyRead, done: TentativeReads['settle']): boolean {
-    const mayBatch = witnesses === undefined && this.#context.clusterVersion() >= SINCE.batchedCollections;
-    const next = mayBatch ? this.#messageFor(keyspace, slot, need) : undefined;
-    const { store, collections } = keyspace;
-    const fields = next && store.seek(key).ref === NO_RECORD ? collections.digestOf(key) : undefined;
-    if (next === undefined || fields === undefined) return false;
-    const settle = (isConfirmed: boolean, startedMs: number): void => {
-      const isCurrent = isConfirmed && store.seek(key).ref === NO_RECORD;
-      if (isCurrent) keyspace.reads.record(slot);
-      done(isCurrent, startedMs);
-    };
-    this.#append(next, keyspace, key, undefined, { settle }, fields);
+    this.#append(next, keyspace, key, held, reads);
     return true;
   }
 
@@ -150,31 +121,32 @@ export class BatchedReads {
     return next;
   }
 
+  /** @param ref the key's own record. @returns undefined if there is nothing that a peer can confirm. */
+  #heldOf({ store, collections }: Keyspace, key: Uint8Array, ref: RecordRef): Held | undefined {
+    if (ref !== NO_RECORD) {
+      const version = this.#versionAt(store, ref);
+      return version && { version };
+    }
+    const fields = this.#context.clusterVersion() >= SINCE.batchedCollections ? collections.digestOf(key) : undefined;
+    return fields && { fields };
+  }
+
   /** Undefined unless the record is live and no counter. */
-  #confirmableVersionOf(store: RecordStore, ref: RecordRef): KnownVersion | undefined {
-    const version = this.#isLive(store, ref) ? storedVersionOf(store, ref) : undefined;
+  #versionAt(store: RecordStore, ref: RecordRef): KnownVersion | undefined {
+    const { records } = store;
+    const isLive = ref !== NO_RECORD && records.isLive(ref, records.hasExpiry(ref) ? this.#context.clock.wallMs() : 0);
+    const version = isLive ? storedVersionOf(store, ref) : undefined;
     return version?.mark === undefined ? version : undefined;
   }
 
-  #isLive({ records }: RecordStore, ref: RecordRef): boolean {
-    return ref !== NO_RECORD && records.isLive(ref, records.hasExpiry(ref) ? this.#context.clock.wallMs() : 0);
-  }
-
-  #append(
-    next: NextMessage,
-    keyspace: Keyspace,
-    key: Uint8Array,
-    version: KnownVersion | undefined,
-    read: BatchEntry,
-    fields?: Digest,
-  ): void {
+  #append(next: NextMessage, keyspace: Keyspace, key: Uint8Array, held: Held, read: TentativeReads): void {
     const { peer, writer } = next;
     if (next.batch === undefined) {
       next.batch = { peer, keyspace, startedMs: this.#context.clock.monotonicMs(), reads: [] };
       next.id = this.#pending.add(next.batch);
       writer.begin(next.id, this.#context.epoch, keyspace.db);
     }
-    writer.add(key, version, fields);
+    writer.add(key, held.version, held.fields);
     next.batch.reads.push(read);
     this.#size++;
     this.#context.counters.quorumReads++;
@@ -191,26 +163,10 @@ export class BatchedReads {
     this.#context.timers.completed(batch.startedMs);
     let next = 0;
     for (let index = 0; index < batch.reads.length; index++) {
-      if (index % MAX_EXPECTED === 0) this.#lookAhead(batch, index);
       const isConfirmed = next === others.length || index !== others[next];
       if (!isConfirmed) next++;
-      this.#settle(batch.reads[index]!, isConfirmed, batch.startedMs);
+      batch.reads[index]!.settle(isConfirmed, batch.startedMs);
     }
-  }
-
-  #settle(read: BatchEntry, isConfirmed: boolean, startedMs: number): void {
-    if (isTentative(read)) read.settle(isConfirmed, startedMs);
-    else if (isConfirmed) this.#respond(read, startedMs);
-    else this.#readUnbatched(read, startedMs);
-  }
-
-  #lookAhead({ keyspace: { store }, reads }: Batch, from: number): void {
-    const end = Math.min(reads.length, from + MAX_EXPECTED);
-    for (let i = from; i < end; i++) {
-      const read = reads[i]!;
-      if (!isTentative(read)) store.prefetcher.expect(read.operation.slot, read.hash);
-    }
-    store.prefetcher.load();
   }
 
   ringChanged(): void {
@@ -233,24 +189,12 @@ export class BatchedReads {
     // In a long iteration a batch can time out before it is sent. No further read may be added to it then.
     const next = this.#next.get(batch.peer);
     if (next?.batch === batch) next.batch = undefined;
-    for (const read of batch.reads) this.#settle(read, false, batch.startedMs);
+    for (const read of batch.reads) read.settle(false, batch.startedMs);
   }
 
   #remove(id: number, batch: Batch): void {
     this.#pending.remove(id);
     this.#size -= batch.reads.length;
-  }
-
-  /** Completes a read whose version the peer has confirmed. */
-  #respond(read: WaitingRead, startedMs: number): void {
-    const { keyspace, operation, hash, version, sink } = read;
-    const { store } = keyspace;
-    const { slot, key } = operation;
-    const ref = store.find(slot, hash, key);
-    const isUnchanged = isSameVersion(version, storedVersionOf(store, ref));
-    if (!isUnchanged || !this.#isLive(store, ref)) return this.#readUnbatched(read, startedMs);
-    keyspace.reads.record(slot);
-    sink.complete({ status: 'read', found: this.#found.at(store, ref) });
   }
 
   /** Prefers an owner that already has an open batch, so that a pipeline rarely waits for more than one message. */
@@ -275,8 +219,4 @@ export class BatchedReads {
     if (!this.#context.send(peer, writer.end())) return this.#unbatch(id, batch);
     peer.latency.requestSent(MessageType.batchedRead, id, batch.startedMs);
   }
-}
-
-function isTentative(entry: BatchEntry): entry is TentativeReads {
-  return 'settle' in entry;
 }

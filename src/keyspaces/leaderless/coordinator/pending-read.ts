@@ -10,7 +10,9 @@ import type { FieldsToRead, OtherFields } from './field-comparisons.ts';
 import { type Merged, type ReadPurpose, ReadQuorum } from './read-quorum.ts';
 
 /** What to read, and with which R. */
-export type KeyRead = Pick<ReadOperation, 'slot' | 'key' | 'need' | 'witnesses'> & { readonly fields?: FieldsToRead };
+export type KeyRead = Pick<ReadOperation, 'slot' | 'key' | 'need' | 'witnesses' | 'unconfirmedSinceMs'> & {
+  readonly fields?: FieldsToRead;
+};
 
 /**
  * The result of a read. `found`: the newest version, if any, is in the local store. `moved`: this node no longer owns

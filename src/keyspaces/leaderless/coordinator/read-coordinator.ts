@@ -21,7 +21,7 @@ import { MessageType } from '../../wire/message-type.ts';
 import type { ReplicaReadReply } from '../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { applyForReader, type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/replication-context.ts';
-import { BatchedReads, type ClientRead } from './batched-reads.ts';
+import { BatchedReads } from './batched-reads.ts';
 import { FieldComparisons, type OtherFields } from './field-comparisons.ts';
 import { readFields, recordDifferingFields } from './field-reads.ts';
 import type { FirstOwners } from './first-owners.ts';
@@ -81,7 +81,7 @@ export class ReadCoordinator {
     this.#context = context;
     this.#repair = new ReadRepair(context, writes, (read, reason) => this.#readAgain(read, reason));
     this.comparisons = new FieldComparisons(context);
-    this.batched = new BatchedReads(context, (read, startedMs) => this.#readUnbatched(read, startedMs));
+    this.batched = new BatchedReads(context);
     this.#pending = new DeadlineQueue(firstOperationId(context));
   }
 
@@ -97,22 +97,13 @@ export class ReadCoordinator {
       const found = this.liveHere(keyspace, slot, key);
       if (found !== undefined) return sink.complete({ status: 'read', found });
     }
-    const read = { keyspace, operation, sink };
-    if (operation.unconfirmedSinceMs !== undefined) this.#readUnbatched(read, operation.unconfirmedSinceMs);
-    else if (!this.batched.add(read)) this.#readUnbatched(read, this.#context.clock.monotonicMs());
-  }
-
-  #readUnbatched({ keyspace, operation, sink }: ClientRead, startedMs: number): void {
-    const { slot, key } = operation;
-    if (!keyspace.placement.ownsSlot(slot)) return this.#forward(keyspace, operation, sink);
-    const done: ReadContinuation = result => {
+    this.readBatched(keyspace, operation, result => {
       if (result.status === 'moved') return this.#forward(keyspace, operation, sink);
       if (result.status !== 'found') return sink.complete(failureOf(result));
       const string = result.repaired === undefined ? this.liveHere(keyspace, slot, key) : result.repaired.found;
       const found = string ?? this.localCollection(keyspace, key, operation.maxValueBytes > 0);
       sink.complete(found === undefined ? READ_NOTHING : { status: 'read', found });
-    };
-    this.read(keyspace, operation, 'value', done, startedMs);
+    });
   }
 
   /** The key's collection in this node's store, if it has no live string. */
@@ -129,14 +120,16 @@ export class ReadCoordinator {
     return this.#found.at(store, ref);
   }
 
-  /** Like `read`, for a command that only reads a collection. A writer would often find its digest outdated. */
-  readCollection(keyspace: Keyspace, request: KeyRead, done: ReadContinuation): void {
-    const settle = (isConfirmed: boolean, startedMs: number): void => {
+  /** Like `read`, for a command that only reads. A writer would often find its version outdated. */
+  readBatched(keyspace: Keyspace, request: KeyRead, done: ReadContinuation): void {
+    const settle = (isConfirmed: boolean, startedMs?: number): void => {
       if (isConfirmed) done(FOUND);
       else if (keyspace.placement.ownsSlot(request.slot)) this.read(keyspace, request, 'value', done, startedMs);
       else done(MOVED);
     };
-    if (!this.batched.addCollection(keyspace, request, settle)) this.read(keyspace, request, 'value', done);
+    const { unconfirmedSinceMs } = request;
+    if (unconfirmedSinceMs !== undefined || !this.batched.add(keyspace, request, settle))
+      settle(false, unconfirmedSinceMs);
   }
 
   /** Merges the newest version that R replicas hold into the local store. This node must own the slot. */

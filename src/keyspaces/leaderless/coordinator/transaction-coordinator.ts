@@ -106,9 +106,9 @@ export class TransactionCoordinator {
     };
     if (operation.kind === 'write') return this.#readMutated(keyspace, operation, sink, done);
     if (operation.call === undefined) return this.#readAll(keyspace, operation, first, done);
-    const { slot, key, readNeed: need, witnesses, call: fields } = operation;
+    const { slot, key, readNeed: need, witnesses, call: fields, unconfirmedSinceMs } = operation;
     if (operation.isWrite) this.#read(keyspace, { slot, key, need, witnesses, fields }, 'value', done);
-    else this.#parts.reads.readCollection(keyspace, { slot, key, need, witnesses, fields }, done);
+    else this.#parts.reads.readBatched(keyspace, { slot, key, need, witnesses, fields, unconfirmedSinceMs }, done);
   }
 
   /** Whether the write is a plain `SET` that need not read first. */
