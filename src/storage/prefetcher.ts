@@ -47,6 +47,12 @@ export class Prefetcher {
     this.lookAhead(keys, true);
   }
 
+  /** Repeats the `lookAhead` that a store with the same hash key has just made, without hashing the keys again. */
+  follow(other: Prefetcher): void {
+    this.#hasher.adopt(other.#hasher, this.#index);
+    this.#index.load();
+  }
+
   /** Prefetches up to `MAX_EXPECTED` keys, whose bytes must not change afterwards. */
   lookAhead(keys: readonly (Uint8Array | undefined)[], areWritten = false): void {
     this.#hasher.clear();

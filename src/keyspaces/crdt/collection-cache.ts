@@ -54,6 +54,8 @@ export class CollectionCache {
   readonly dataset: Dataset;
   readonly executor: Executor;
   readonly edits = new EditRecorder();
+  /** Set by each lookup of a collection. */
+  wasUsed = false;
   readonly #host: CacheHost;
   readonly #reservation: Reservation;
   /**
@@ -90,6 +92,7 @@ export class CollectionCache {
 
   /** Whether the key is cached in this state, which counts as a use. @param name its `keyName`. */
   has({ key, visible }: KeyState, name = keyName(key)): boolean {
+    this.wasUsed = true;
     const cached = this.#entries.get(name) === visible.cutoffMs ? this.dataset.sizeOf(key) : undefined;
     // The sizes differ once a cached field has reached its own expiry.
     if (cached === undefined || cached.type !== visible.type || cached.size !== visible.size) return false;
@@ -209,6 +212,7 @@ export class CollectionCache {
     // Replicated writes also make the cache grow.
     this.evict();
     this.dataset.compact();
+    this.dataset.store.prefetcher.lookAhead([]);
     assert((this.#entries.size === 0) === (this.#entryBytes === 0), 'Cannot size the cache: it is miscounted');
     this.#reservation.resize(this.#bytes);
   }

@@ -113,6 +113,14 @@ export class CrdtCollections implements FieldListener {
     return (index?.reservedBytes ?? 0) + (deadlines?.reservedBytes ?? 0) + (this.#cache?.reservedBytes ?? 0);
   }
 
+  /** Extends the store's last `lookAhead` to the index and the cache, if commands have used those since the one before. */
+  prefetch(): void {
+    if (!this.#cache?.wasUsed) return;
+    this.#cache.wasUsed = false;
+    this.records.index?.entries.prefetcher.follow(this.#store.prefetcher);
+    this.#cache.dataset.store.prefetcher.follow(this.#store.prefetcher);
+  }
+
   /** Whether the key has field records, including tombstones. Called for every `SET`. */
   has(slot: number, key: Uint8Array): boolean {
     return this.records.hasRecordsOf(slot, key);

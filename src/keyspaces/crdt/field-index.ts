@@ -166,6 +166,7 @@ export class FieldIndex implements CollectionRecords {
   /** Frees memory incrementally. */
   compact(): void {
     this.entries.releaseCursor();
+    this.entries.prefetcher.lookAhead([]);
     this.entries.freeDropped(PER_TASK.records, ref => {
       const names = this.#namesAt(ref);
       if (names.length > 0) this.#names.replaced(rangeOf(names), undefined);

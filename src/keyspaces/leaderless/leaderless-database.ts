@@ -107,6 +107,7 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
 
   prefetch(keys: readonly (Buffer | undefined)[]): void {
     this.#keyspace.store.prefetcher.lookAhead(keys);
+    this.collections.prefetch();
   }
 
   slotOf(key: Buffer): number {

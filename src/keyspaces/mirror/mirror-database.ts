@@ -254,6 +254,7 @@ export class MirrorDatabase implements KeyedDatabase {
 
   prefetch(keys: readonly (Buffer | undefined)[]): void {
     this.keyspace.store.prefetcher.lookAhead(keys);
+    this.collections.prefetch();
   }
 
   slotOf(key: Buffer): number {

@@ -132,6 +132,7 @@ export class AccessedKey {
   release(isCurrent: boolean): void {
     const { cache } = this.#collections;
     const { key } = this.state;
+    if (this.#isKept && !this.mayHaveChanged && this.expiryAtMs === NEVER) return;
     const found = isCurrent && (this.#isKept || this.type === undefined) ? cache.find(key) : undefined;
     if (found === undefined || found.type === 'string' || found.type !== (this.type ?? found.type))
       return cache.drop(key);

@@ -96,7 +96,9 @@ export class ReplyBuffer {
 
   /** Empties the buffer into a new one, which has its first `length` bytes. */
   takeCopy(length?: number): Buffer {
-    const copy = Buffer.concat(this.takeSegments(), length);
+    const isInBlock = length === undefined && this.#segments.length === 0 && this.#full.length === 0;
+    const copy = isInBlock ? Buffer.allocUnsafe(this.byteLength) : Buffer.concat(this.takeSegments(), length);
+    if (isInBlock) copy.set(this.take());
     this.recycle();
     return copy;
   }

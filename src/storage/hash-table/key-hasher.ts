@@ -51,14 +51,20 @@ export class KeyHasher {
   }
 
   /** Like `hashOf`, but caches the hash for an upcoming call. The key's bytes must not change until then. */
-  hashAhead(key: Uint8Array, slot = slotOf(key)): number {
-    const hash = halfSipHash(key, this.#hashKey);
+  hashAhead(key: Uint8Array, slot = slotOf(key), hash = halfSipHash(key, this.#hashKey)): number {
     if (this.#end < MAX_EXPECTED) {
       this.#keys[this.#end] = key;
       this.#slots[this.#end] = slot;
       this.#hashes[this.#end++] = hash;
     }
     return hash;
+  }
+
+  /** Replaces the cached hashes by those of a hasher with the same hash key, and has the index expect them. */
+  adopt(other: KeyHasher, index: { expect(slot: number, hash: number): void }): void {
+    this.clear();
+    for (let at = other.#next; at < other.#end; at++)
+      index.expect(other.#slots[at]!, this.hashAhead(other.#keys[at]!, other.#slots[at], other.#hashes[at]));
   }
 
   /** Discards the cached hashes. */

@@ -1,5 +1,5 @@
 import { type ByteRange, copyBytes, rangeOf } from '../../../lib/byte-range.ts';
-import { NO_BYTES } from '../../../lib/own-bytes.ts';
+import { bufferView, NO_BYTES } from '../../../lib/own-bytes.ts';
 import { poison } from '../../../lib/poison.ts';
 
 const COUNT_AT = 1;
@@ -40,6 +40,8 @@ export class PackedElements implements ByteRange {
   length = 0;
   readonly #tailBytes: number = 0;
   #isOwn = false;
+  /** A cache of `bytes.buffer`, which is slow. */
+  #memory: ArrayBufferLike | undefined;
 
   /** @param value omitted for an empty collection. */
   constructor(value = NO_ELEMENTS, tailBytes = 0) {
@@ -86,7 +88,8 @@ export class PackedElements implements ByteRange {
   at(at: number): Buffer {
     const length = this.#lengthAt(at);
     const from = this.start + at + (length < LONG ? 1 : 3);
-    return this.bytes.subarray(from, from + length);
+    this.#memory ??= this.bytes.buffer;
+    return bufferView(this.#memory, this.bytes.byteOffset + from, length);
   }
 
   /** The offset of an element's tail. */
@@ -190,6 +193,7 @@ export class PackedElements implements ByteRange {
       copyBytes(this.bytes, this.start + from, grown, to, this.length - from);
       this.start = 0;
       this.bytes = grown;
+      this.#memory = undefined;
       this.#isOwn = true;
     }
     this.length = end;
