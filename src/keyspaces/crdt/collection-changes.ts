@@ -1,9 +1,5 @@
-import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import { type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
-import { slotOf } from '../../protocol/redis/slots.ts';
-import { TOO_MANY_COUNTER_ACTORS } from '../../storage/operations/increment.ts';
-import type { RecordStore } from '../../storage/record-store.ts';
 import type { ConflictJournal } from '../../storage/records/conflict-journal.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { FieldEdit, KeyEdits } from './edit-recorder.ts';
@@ -41,12 +37,10 @@ export interface EditedCollection extends Pick<KeyEdits, 'isReplaced'> {
 
 /** Turns the edits of a collection into changes of its records. */
 export class CollectionChanges {
-  readonly #store: RecordStore;
   readonly #records: FieldRecords;
   readonly #conflicts: ConflictJournal;
 
-  constructor(store: RecordStore, records: FieldRecords, conflicts: ConflictJournal) {
-    this.#store = store;
+  constructor(records: FieldRecords, conflicts: ConflictJournal) {
     this.#records = records;
     this.#conflicts = conflicts;
   }
@@ -56,7 +50,7 @@ export class CollectionChanges {
    * @param lastStamp the changes get the timestamps that follow it.
    * @returns an error if the edits have exceeded a limit.
    */
-  of(state: KeyState, edited: EditedCollection, lastStamp: Stamp, self: ActorIndex): RecordChange[] | string {
+  of(state: KeyState, edited: EditedCollection, lastStamp: Stamp): RecordChange[] | string {
     const { key, nowMs, stats, visible } = state;
     const { isReplaced, edits, size, expiryAtMs } = edited;
     const written = edits.filter(({ value }) => value !== undefined);
@@ -65,9 +59,6 @@ export class CollectionChanges {
     const hasChanged = isReplaced || written.length > 0 || size < visible.size;
     const changes = hasChanged ? this.#deletionsBefore(state, isReplaced, edited.isOverwrite, written) : [];
     const ofFields = (stats === undefined ? written : edits).flatMap(edit => this.#changesOf(state, edit));
-    const canIncrement = ({ key: fieldKey, mutation }: RecordChange): boolean =>
-      mutation.kind !== 'add' || this.#store.canIncrement(slotOf(key), this.#store.hashOf(fieldKey), fieldKey, self);
-    if (!ofFields.every(canIncrement)) return TOO_MANY_COUNTER_ACTORS.error;
     if (expiryAtMs !== undefined) {
       // The expiry must come after the timestamp of the last field.
       const lastMs = wallMsOf(lastStamp + changes.length + 2 + ofFields.length);

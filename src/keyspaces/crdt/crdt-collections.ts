@@ -1,8 +1,7 @@
-import { type HybridClock, type Stamp, stampAt, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
+import { type HybridClock, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Call } from '../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import { asBuffer } from '../../lib/own-bytes.ts';
-import type { Clock } from '../../lib/ports/clock.ts';
 import { SeededRandom } from '../../lib/seeded-random.ts';
 import { WorkingMemory } from '../../lib/working-memory.ts';
 import type { Digest } from '../../storage/merkle/contribution.ts';
@@ -45,25 +44,12 @@ export interface SweepStep {
 
 const NOTHING_TO_SWEEP: SweepStep = { changes: [], deletes: 'all' };
 
-/** The time at which a command runs. */
-export interface CommandTime {
-  /** From `collectionTime`. */
-  readonly nowMs: number;
-  /** The command's changes get the timestamps that follow this one. */
-  readonly lastStamp: Stamp;
-}
-
 /**
  * The clock that expires collections. It never lags a timestamp that this node has issued or would issue now. Otherwise
  * a field written just before the expiry could get a timestamp after it, and survive.
  */
 export function collectionTime(wallMs: number, stamps: HybridClock): number {
   return Math.max(Math.floor(wallMs), wallMsOf(stamps.last));
-}
-
-export function commandTimeOf(clock: Clock, stamps: HybridClock): CommandTime {
-  const nowMs = collectionTime(clock.wallMs(), stamps);
-  return { nowMs, lastStamp: Math.max(stamps.last, stampAt(nowMs) - 1) };
 }
 
 /**
@@ -94,7 +80,7 @@ export class CrdtCollections implements FieldListener {
     this.#store = store;
     this.records = new FieldRecords(store);
     store.fieldObserver = new FieldIndexer(store, this.records, this);
-    this.changes = new CollectionChanges(store, this.records, conflicts);
+    this.changes = new CollectionChanges(this.records, conflicts);
     this.dumps = new PagedDumps(store, this.records, host.workingMemory);
   }
 

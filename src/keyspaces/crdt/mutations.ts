@@ -2,29 +2,10 @@ import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { assert } from '../../lib/assert.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
-import { DetachedValue } from '../../storage/operations/detached-value.ts';
-import { TOO_MANY_COUNTER_ACTORS, unitsOf } from '../../storage/operations/increment.ts';
-import { conditionHolds, type Mutation, refusalOf } from '../../storage/operations/mutation.ts';
-import type { LiveValue, Outcome } from '../../storage/operations/outcome.ts';
+import { unitsOf } from '../../storage/operations/increment.ts';
+import type { Mutation } from '../../storage/operations/mutation.ts';
 import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
-
-/** The outcome that a mutation by `actor` will have, given the key's live value. Nothing is written. */
-export function checkMutation(
-  store: RecordStore,
-  slot: number,
-  key: Uint8Array,
-  mutation: Mutation,
-  before: LiveValue | undefined,
-  actor: ActorIndex,
-): Extract<Outcome, { status: 'written' | 'refused' }> {
-  const refusal = refusalOf(mutation, before);
-  if (refusal !== undefined) return refusal;
-  if (mutation.kind === 'add' && !store.canIncrement(slot, store.hashOf(key), key, actor))
-    return TOO_MANY_COUNTER_ACTORS;
-  const applied = conditionHolds(mutation, before);
-  return { status: 'written', applied, before: before && DetachedValue.copyOf(before, mutation.returnBefore === true) };
-}
 
 /** Stores a mutation whose condition has been checked, under a new timestamp of `actor`. */
 export function storeMutation(

@@ -25,6 +25,7 @@ interface Part {
 
 /** A key that a transaction accesses: what its records hold, and how much of that the cache has been given. */
 export class AccessedKey {
+  readonly collections: CrdtCollections;
   readonly state: KeyState;
   /** The time by which a string has expired or not. */
   readonly wallMs: number;
@@ -38,7 +39,6 @@ export class AccessedKey {
   mayHaveChanged = false;
   /** Whether a command may have overwritten or deleted the key as such. Removing all fields, as `SPOP` may, is neither. */
   mayBeOverwritten = false;
-  readonly #collections: CrdtCollections;
   #part: Part | undefined;
   /** Whether the cache has an entry for the whole collection. */
   #isKept: boolean;
@@ -51,7 +51,7 @@ export class AccessedKey {
     const isString = ref !== NO_RECORD && store.records.isLive(ref, wallMs);
     this.state = state;
     this.wallMs = wallMs;
-    this.#collections = collections;
+    this.collections = collections;
     this.type = isString ? 'string' : visible.type;
     this.expiryAtMs = isString ? store.records.expiryAtMs(ref) : visible.type ? pendingExpiryOf(stats!, nowMs) : NEVER;
     const isCollection = !isString && visible.type !== undefined;
@@ -69,12 +69,12 @@ export class AccessedKey {
   }
 
   #loadExpiry(): void {
-    if (this.expiryAtMs !== NEVER) this.#collections.cache.dataset.expireAt(this.state.key, this.expiryAtMs);
+    if (this.expiryAtMs !== NEVER) this.collections.cache.dataset.expireAt(this.state.key, this.expiryAtMs);
   }
 
   /** The number of the collection's elements, with those that are not in the cache. */
   get size(): number {
-    return this.#collections.cache.sizeOf(this.state.key) + (this.#part === undefined ? 0 : this.#part.unloaded - 1);
+    return this.collections.cache.sizeOf(this.state.key) + (this.#part === undefined ? 0 : this.#part.unloaded - 1);
   }
 
   /** The type of the collection, if the cache lacks some of its fields. */
@@ -99,7 +99,7 @@ export class AccessedKey {
    * @returns how many it has added.
    */
   loadFields(wanted: readonly Buffer[] | undefined): number {
-    const { cache, records } = this.#collections;
+    const { cache, records } = this.collections;
     const { key, stats, visible } = this.state;
     const part = this.#part!;
     const former = part.placeholder;
@@ -130,7 +130,7 @@ export class AccessedKey {
 
   /** Leaves the key in the cache only if that has the whole collection as the records will hold it. */
   release(isCurrent: boolean): void {
-    const { cache } = this.#collections;
+    const { cache } = this.collections;
     const { key } = this.state;
     if (this.#isKept && !this.mayHaveChanged && this.expiryAtMs === NEVER) return;
     const found = isCurrent && (this.#isKept || this.type === undefined) ? cache.find(key) : undefined;

@@ -33,18 +33,6 @@ export interface Effect {
 }
 
 /** An effect that has left the cache as the records are, and publishes nothing. */
-export class PlainEffect implements Effect {
-  readonly outcome: Outcome;
-  readonly changes: readonly RecordChange[];
-
-  constructor(outcome: Outcome, changes: readonly RecordChange[] = []) {
-    this.outcome = outcome;
-    this.changes = changes;
-  }
-
-  discard(): void {}
-
-  publishingTo(sink: OutcomeSink): OutcomeSink {
-    return sink;
-  }
+export function plainEffect(outcome: Outcome, changes: readonly RecordChange[] = []): Effect {
+  return { outcome, changes, discard: () => {}, publishingTo: sink => sink };
 }

@@ -1,8 +1,5 @@
-import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
-import { slotOf } from '../../protocol/redis/slots.ts';
-import { TOO_MANY_COUNTER_ACTORS } from '../../storage/operations/increment.ts';
 import type { Mutation } from '../../storage/operations/mutation.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { KeyEdits } from '../crdt/edit-recorder.ts';
@@ -11,98 +8,85 @@ import { NOTHING_VISIBLE } from '../crdt/field-records.ts';
 import { MAX_COLLECTION_KEY_BYTES } from '../crdt/limits.ts';
 import { deletionOf, type RecordChange } from '../crdt/record-changes.ts';
 import type { AccessedKey } from './accessed-key.ts';
-import type { Replica, Rules } from './effect.ts';
+import type { Rules } from './effect.ts';
 
-/** Compares what a transaction has left of a key with what its records hold. */
-export class KeyChanges {
-  readonly #replica: Replica;
-  readonly #self: ActorIndex;
+/**
+ * Compares what a transaction has left of a key with what its records hold.
+ *
+ * @param lastStamp the changes get the timestamps that follow it.
+ * @returns an error if they exceed a limit.
+ */
+export function changesOfKey(
+  accessed: AccessedKey,
+  edits: KeyEdits | undefined,
+  lastStamp: Stamp,
+  rules: Rules,
+): readonly RecordChange[] | string {
+  const changes = differenceOf(accessed, edits, lastStamp, rules);
+  if (typeof changes === 'string') return changes;
+  const all = rules.deletesMissingFields ? withMissingFields(accessed, changes) : changes;
+  if (!rules.repeatsDeletions || !accessed.history.isDeleted) return all;
+  return [...accessed.collections.records.deletedOf(accessed.state.key).map(key => deletionOf(key)), ...all];
+}
 
-  constructor(replica: Replica, self: ActorIndex) {
-    this.#replica = replica;
-    this.#self = self;
-  }
-
-  /**
-   * @param lastStamp the changes get the timestamps that follow it.
-   * @returns an error if they exceed a limit.
-   */
-  of(
-    accessed: AccessedKey,
-    edits: KeyEdits | undefined,
-    lastStamp: Stamp,
-    rules: Rules,
-  ): readonly RecordChange[] | string {
-    const changes = this.#difference(accessed, edits, lastStamp, rules);
-    if (typeof changes === 'string') return changes;
-    const all = rules.deletesMissingFields ? this.#withMissingFields(accessed, changes) : changes;
-    if (!rules.repeatsDeletions || !accessed.history.isDeleted) return all;
-    return [...this.#replica.collections.records.deletedOf(accessed.state.key).map(key => deletionOf(key)), ...all];
-  }
-
-  #difference(
-    accessed: AccessedKey,
-    edits: KeyEdits | undefined,
-    lastStamp: Stamp,
-    { deletesMissingKeys }: Rules,
-  ): readonly RecordChange[] | string {
-    const { store, collections } = this.#replica;
-    const { state, type: before, history } = accessed;
-    const { key, nowMs, visible } = state;
-    const found = collections.cache.find(key);
-    /** The first of the mutations also deletes the key's fields. */
-    const ofKey = (mutations: readonly Mutation[]): readonly RecordChange[] =>
-      mutations.flatMap((mutation, i) =>
-        i === 0 && state.stats ? collections.changesFor(key, mutation, undefined, nowMs) : { key, mutation },
-      );
-    if (found?.type === 'string') {
-      const needsTotal = history.isIncremented || history.isRaised;
-      if (needsTotal && !store.canIncrement(slotOf(key), store.hashOf(key), key, this.#self))
-        return TOO_MANY_COUNTER_ACTORS.error;
-      const heldAtMs = before === 'string' ? accessed.expiryAtMs : NEVER;
-      return ofKey(history.mutationsTo(found, state, heldAtMs, accessed.wallMs));
-    }
-    const isReplaced = edits?.isReplaced === true;
-    const isOverwrite = isReplaced && accessed.mayBeOverwritten;
-    const leavesTombstone = history.isDeleted && deletesMissingKeys;
-    if (found === undefined && (before === undefined ? leavesTombstone : isOverwrite))
-      return ofKey([{ kind: 'delete' }]);
-    const isNew = isReplaced || before === undefined;
-    const edited = {
-      isReplaced,
-      edits: edits === undefined ? [] : collections.cache.editsOf(edits),
-      size: accessed.size,
-      isOverwrite,
-      expiryAtMs: isNew || found?.expiryAtMs !== accessed.expiryAtMs ? found?.expiryAtMs : undefined,
-    };
-    const base =
-      before === 'string' ? { ...state, visible: { ...NOTHING_VISIBLE, cutoffMs: visible.cutoffMs } } : state;
-    const changes = collections.changes.of(base, edited, lastStamp, this.#self);
-    if ((before === 'string' || leavesTombstone) && typeof changes !== 'string')
-      changes.push({ key, mutation: { kind: 'delete' } });
-    return changes;
-  }
-
-  /**
-   * Adds a new tombstone for each field that `HDEL`, `SREM` or `ZREM` has named, and that is missing, deleted or expired
-   * here. Another node may have acknowledged a write of it that is still on its way, and that an observed remove would
-   * spare. A field that the changes write again is not deleted.
-   */
-  #withMissingFields({ removedNames, state }: AccessedKey, changes: readonly RecordChange[]): readonly RecordChange[] {
-    const { key, visible } = state;
-    if (removedNames.length === 0 || key.length > MAX_COLLECTION_KEY_BYTES) return changes;
-    const { records } = this.#replica.collections;
-    const written = new Set(
-      changes.filter(({ mutation }) => mutation.kind !== 'expire').map(change => idOfName(change.key)),
+function differenceOf(
+  accessed: AccessedKey,
+  edits: KeyEdits | undefined,
+  lastStamp: Stamp,
+  { deletesMissingKeys }: Rules,
+): readonly RecordChange[] | string {
+  const { collections, state, type: before, history } = accessed;
+  const { key, nowMs, visible } = state;
+  const found = collections.cache.find(key);
+  /** The first of the mutations also deletes the key's fields. */
+  const ofKey = (mutations: readonly Mutation[]): readonly RecordChange[] =>
+    mutations.flatMap((mutation, i) =>
+      i === 0 && state.stats ? collections.changesFor(key, mutation, undefined, nowMs) : { key, mutation },
     );
-    const deletions = new Map<string, RecordChange>();
-    for (const name of removedNames) {
-      const fieldKey = fieldKeyOf(key, name);
-      const field = records.liveField(key, name);
-      const hasField = field !== undefined && records.isVisible(field, visible);
-      if (!hasField && !written.has(idOfName(fieldKey)))
-        deletions.set(idOfName(fieldKey), { key: fieldKey, mutation: { kind: 'delete' } });
-    }
-    return [...changes.filter(change => !deletions.has(idOfName(change.key))), ...deletions.values()];
+  if (found?.type === 'string') {
+    const heldAtMs = before === 'string' ? accessed.expiryAtMs : NEVER;
+    return ofKey(history.mutationsTo(found, state, heldAtMs, accessed.wallMs));
   }
+  const isReplaced = edits?.isReplaced === true;
+  const isOverwrite = isReplaced && accessed.mayBeOverwritten;
+  const leavesTombstone = history.isDeleted && deletesMissingKeys;
+  if (found === undefined && (before === undefined ? leavesTombstone : isOverwrite)) return ofKey([{ kind: 'delete' }]);
+  const isNew = isReplaced || before === undefined;
+  const edited = {
+    isReplaced,
+    edits: edits === undefined ? [] : collections.cache.editsOf(edits),
+    size: accessed.size,
+    isOverwrite,
+    expiryAtMs: isNew || found?.expiryAtMs !== accessed.expiryAtMs ? found?.expiryAtMs : undefined,
+  };
+  const base = before === 'string' ? { ...state, visible: { ...NOTHING_VISIBLE, cutoffMs: visible.cutoffMs } } : state;
+  const changes = collections.changes.of(base, edited, lastStamp);
+  if ((before === 'string' || leavesTombstone) && typeof changes !== 'string')
+    changes.push({ key, mutation: { kind: 'delete' } });
+  return changes;
+}
+
+/**
+ * Adds a new tombstone for each field that `HDEL`, `SREM` or `ZREM` has named, and that is missing, deleted or expired
+ * here. Another node may have acknowledged a write of it that is still on its way, and that an observed remove would
+ * spare. A field that the changes write again is not deleted.
+ */
+function withMissingFields(
+  { collections: { records }, removedNames, state }: AccessedKey,
+  changes: readonly RecordChange[],
+): readonly RecordChange[] {
+  const { key, visible } = state;
+  if (removedNames.length === 0 || key.length > MAX_COLLECTION_KEY_BYTES) return changes;
+  const written = new Set(
+    changes.filter(({ mutation }) => mutation.kind !== 'expire').map(change => idOfName(change.key)),
+  );
+  const deletions = new Map<string, RecordChange>();
+  for (const name of removedNames) {
+    const fieldKey = fieldKeyOf(key, name);
+    const field = records.liveField(key, name);
+    const hasField = field !== undefined && records.isVisible(field, visible);
+    if (!hasField && !written.has(idOfName(fieldKey)))
+      deletions.set(idOfName(fieldKey), { key: fieldKey, mutation: { kind: 'delete' } });
+  }
+  return [...changes.filter(change => !deletions.has(idOfName(change.key))), ...deletions.values()];
 }

@@ -1,5 +1,5 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
-import { stampAt, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
+import { type Stamp, stampAt, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Call, SlotTransaction, Transaction, WriteOperation } from '../../commands/core/key-operation.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import type { CensusQuery } from '../../commands/pubsub/census.ts';
@@ -7,23 +7,24 @@ import { LEADERLESS_BYTE_COPIES } from '../../lib/copy-factors.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { memoryErrorOf } from '../../protocol/resp/request-cost.ts';
-import { asOf, resolveExpiry } from '../../storage/operations/mutation.ts';
+import { DetachedValue } from '../../storage/operations/detached-value.ts';
+import { TOO_MANY_COUNTER_ACTORS } from '../../storage/operations/increment.ts';
+import { asOf, conditionHolds, isCommutative, refusalOf, resolveExpiry } from '../../storage/operations/mutation.ts';
 import type { Outcome, OutcomeSink } from '../../storage/operations/outcome.ts';
 import { StoredValue } from '../../storage/operations/stored-value.ts';
 import { NO_RECORD } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { censusQueryOfScripts } from '../census-query.ts';
-import { type CommandTime, collectionTime, commandTimeOf } from '../crdt/crdt-collections.ts';
+import { collectionTime } from '../crdt/crdt-collections.ts';
 import { pendingExpiryOf } from '../crdt/expiry-crdt.ts';
 import { MAX_RECORDS_OF_TRANSACTION } from '../crdt/limits.ts';
-import { checkMutation } from '../crdt/mutations.ts';
 import { isPagedDump } from '../crdt/paged-dumps.ts';
 import { bytesAddedBy, deletionOf, type RecordChange } from '../crdt/record-changes.ts';
 import type { TransactionHost } from '../engine-host.ts';
 import { withDefaultExpiry } from '../eviction/default-ttl.ts';
 import { AccessedKey } from './accessed-key.ts';
-import { type Effect, PlainEffect, type Replica, type Rules } from './effect.ts';
-import { KeyChanges } from './key-changes.ts';
+import { type Effect, plainEffect, type Replica, type Rules } from './effect.ts';
+import { changesOfKey } from './key-changes.ts';
 import { TOO_LARGE_TO_BE_ATOMIC, TOO_MANY_RECORDS } from './limit-errors.ts';
 import { Pacer } from './pacer.ts';
 import { Publisher } from './publisher.ts';
@@ -42,7 +43,6 @@ export class Transactions {
   readonly #host: TransactionHost;
   readonly #publisher: Publisher;
   readonly #self: ActorIndex;
-  readonly #keyChanges: KeyChanges;
   readonly #string = new StoredValue();
   #runner: TransactionRunner | undefined;
 
@@ -52,7 +52,6 @@ export class Transactions {
     this.pacer = new Pacer(host);
     this.#publisher = new Publisher(host);
     this.#self = host.actors.intern(host.actor);
-    this.#keyChanges = new KeyChanges(replica, this.#self);
   }
 
   /** False while a member runs 0.8.0, which knows neither copies, nor a census, nor the scripts of other nodes. */
@@ -84,8 +83,7 @@ export class Transactions {
    * @returns that key, if the run was discarded. The sink is then not called.
    */
   runWithoutKeys(transaction: Transaction, sink: OutcomeSink): Buffer | undefined {
-    const { clock, stamps } = this.#host;
-    const run = this.#run(transaction, clock.wallMs(), commandTimeOf(clock, stamps).nowMs);
+    const run = this.#run(transaction, this.#host.clock.wallMs());
     this.#release(run, false);
     this.#host.countReads(run.hits, run.misses);
     const [first] = run.keys.values();
@@ -101,70 +99,80 @@ export class Transactions {
    * @returns undefined if the key does not exist.
    */
   read(transaction: SlotTransaction): Outcome | undefined {
-    const wallMs = this.#host.clock.wallMs();
-    const run = this.#run(transaction, wallMs, collectionTime(wallMs, this.#host.stamps), transaction.call);
+    const run = this.#run(transaction, this.#host.clock.wallMs());
     this.#release(run, false);
     return run.hits === 0 ? undefined : outcomeOf(run, transaction.key);
   }
 
   /** Runs a transaction on this replica's records, without changing them. */
   run(operation: WriteOperation | SlotTransaction, rules: Rules): Effect {
-    if (operation.kind === 'write') return this.#mutate(operation, rules);
+    // The clock is read once, so that no key can expire between the check and the write.
+    const wallMs = this.#host.clock.wallMs();
+    if (operation.kind === 'write') return this.#mutate(operation, rules, wallMs);
     const { call } = operation;
-    if (call !== undefined && isPagedDump(call)) return this.#dumpInPages(operation, call, rules);
+    if (call !== undefined && isPagedDump(call)) return this.#dumpInPages(operation, call, rules, wallMs);
     const error = call && operation.isWrite ? this.#replica.collections.refusalOf(call) : undefined;
-    if (error !== undefined) return new PlainEffect({ status: 'refused', error });
-    const { clock, stamps } = this.#host;
-    let time = commandTimeOf(clock, stamps);
-    for (let wallMs = clock.wallMs(); ; wallMs = time.nowMs) {
-      const run = this.#run(operation, wallMs, time.nowMs, call);
-      this.#host.countReads(run.hits, run.misses);
-      const changes = this.#changesOf(operation, run, time, rules);
-      const effect = this.#effectOf(operation, run, changes);
-      const isAdding = bytesAddedBy(changes) !== undefined;
-      const expiryMs = isAdding ? straddledExpiryOf(run, wallMsOf(time.lastStamp + changes.length)) : undefined;
-      if (expiryMs === undefined) return effect;
-      effect.discard();
-      time = { nowMs: expiryMs, lastStamp: stampAt(expiryMs) - 1 };
-    }
+    return error === undefined ? this.#transact(operation, rules, wallMs) : plainEffect({ status: 'refused', error });
+  }
+
+  #transact(transaction: SlotTransaction, rules: Rules, wallMs: number): Effect {
+    const { stamps } = this.#host;
+    const lastStamp = Math.max(stamps.last, stampAt(collectionTime(wallMs, stamps)) - 1);
+    const run = this.#run(transaction, wallMs);
+    this.#host.countReads(run.hits, run.misses);
+    const changes = this.#changesOf(transaction, run, lastStamp, rules);
+    const effect = this.#effectOf(transaction, run, changes);
+    const isAdding = bytesAddedBy(changes) !== undefined;
+    const expiryMs = isAdding ? straddledExpiryOf(run, wallMsOf(lastStamp + changes.length)) : undefined;
+    if (expiryMs === undefined) return effect;
+    effect.discard();
+    return this.#transact(transaction, rules, expiryMs);
   }
 
   /** A handler on the client's node has reduced the command to a mutation of one key, which needs no copy of it. */
-  #mutate({ slot, key, mutation }: WriteOperation, rules: Rules): Effect {
-    const { store, collections, policy } = this.#replica;
-    // The clock is read once, so that the key cannot expire between the check and the write.
-    const wallMs = this.#host.clock.wallMs();
+  #mutate(operation: WriteOperation, rules: Rules, wallMs: number): Effect {
+    const { slot, key, mutation } = operation;
+    const { collections, policy } = this.#replica;
     const nowMs = collectionTime(wallMs, this.#host.stamps);
     const hasFields = collections.has(slot, key);
     const before = this.#findString(key, wallMs) ?? (hasFields ? collections.find(key, nowMs) : undefined);
-    const outcome = checkMutation(store, slot, key, mutation, before, this.#self);
+    const refusal =
+      refusalOf(mutation, before) ?? (this.#lacksTotal(slot, operation) ? TOO_MANY_COUNTER_ACTORS : undefined);
+    if (refusal !== undefined) return plainEffect(refusal);
+    const applied = conditionHolds(mutation, before);
+    const copy = before && DetachedValue.copyOf(before, mutation.returnBefore === true);
+    const outcome = { status: 'written', applied, before: copy } as const;
     const isDeletion = mutation.kind === 'delete';
-    if (outcome.status === 'refused' || !(outcome.applied || (isDeletion && rules.deletesMissingKeys)))
-      return new PlainEffect(outcome);
+    if (!applied && !(isDeletion && rules.deletesMissingKeys)) return plainEffect(outcome);
     const repeats = hasFields && isDeletion && rules.repeatsDeletions;
     const error = repeats
       ? collections.refusalOfDeletions(collections.records.index!.statsOf(key)!.records)
       : undefined;
-    if (error !== undefined) return new PlainEffect({ status: 'refused', error });
+    if (error !== undefined) return plainEffect({ status: 'refused', error });
     const resolved = asOf(resolveExpiry(mutation, before), wallMs);
     let changes = hasFields ? collections.changesFor(key, resolved, before, nowMs) : [{ key, mutation: resolved }];
     if (repeats) changes = [...collections.records.deletedOf(key).map(field => deletionOf(field)), ...changes];
     if (policy.ttlMs) changes = withDefaultExpiry(changes, resolved, before, Math.floor(wallMs) + policy.ttlMs);
-    return new PlainEffect(outcome, changes);
+    return plainEffect(outcome, changes);
+  }
+
+  /** Whether the change is to a counter that has the totals of too many other actors to take one of this process. */
+  #lacksTotal(slot: number, { key, mutation }: RecordChange): boolean {
+    const { store } = this.#replica;
+    return isCommutative(mutation) && !store.canIncrement(slot, store.hashOf(key), key, this.#self);
   }
 
   /** A key that is no longer a collection gets the reply of a plain `DUMP`. */
-  #dumpInPages(transaction: SlotTransaction, { command, args }: Call, rules: Rules): Effect {
+  #dumpInPages(transaction: SlotTransaction, { command, args }: Call, rules: Rules, wallMs: number): Effect {
     const { collections } = this.#replica;
-    const { clock, stamps, actor } = this.#host;
-    const wallMs = clock.wallMs();
+    const { stamps, actor } = this.#host;
     const state = collections.stateOf(transaction.key, collectionTime(wallMs, stamps));
     const isCollection = state.visible.type !== undefined && this.#findString(state.key, wallMs) === undefined;
     const reply = collections.dumps.replyTo(args, isCollection ? state : undefined, actor);
     const expiryAtMs = isCollection ? pendingExpiryOf(state.stats!, state.nowMs) : NEVER;
-    if (reply !== undefined) return new PlainEffect({ status: 'replied', reply, expiryAtMs });
+    if (reply !== undefined) return plainEffect({ status: 'replied', reply, expiryAtMs });
     const plain = args.slice(0, 2);
-    return this.run({ ...transaction, call: { command, args: plain }, commands: [plain] }, rules);
+    return this.#transact({ ...transaction, call: { command, args: plain }, commands: [plain] }, rules, wallMs);
   }
 
   /** Valid until the next call. */
@@ -181,28 +189,34 @@ export class Transactions {
     return this.#runner;
   }
 
-  #run(transaction: Transaction, wallMs: number, nowMs: number, call?: Call): Run {
+  #run(transaction: Transaction & Pick<SlotTransaction, 'call'>, wallMs: number): Run {
     const { store, collections } = this.#replica;
+    const nowMs = collectionTime(wallMs, this.#host.stamps);
     const load = (key: Buffer, name: string): AccessedKey =>
       new AccessedKey(store, collections, collections.stateOf(key, nowMs), name, wallMs);
-    if (call === undefined) return this.pacer.charging(() => this.#runnerNow().run(transaction, wallMs, load));
+    if (transaction.call === undefined)
+      return this.pacer.charging(() => this.#runnerNow().run(transaction, wallMs, load));
     // A single command runs by the clock that expires its key. That of collections may be ahead.
     const isString = nowMs > wallMs && this.#findString(transaction.keys[0]!, wallMs) !== undefined;
     return this.#runnerNow().run(transaction, isString ? wallMs : nowMs, load);
   }
 
   /** Releases the run's keys. If the changes exceed a limit, it sets the run's error and returns none. */
-  #changesOf({ call }: SlotTransaction, run: Run, time: CommandTime, rules: Rules): readonly RecordChange[] {
+  #changesOf({ slot, call }: SlotTransaction, run: Run, lastStamp: Stamp, rules: Rules): readonly RecordChange[] {
     const changes: RecordChange[] = [];
     let bytes = 0;
     for (const [name, key] of run.keys) {
       if (!key.mayHaveChanged || run.error !== undefined) continue;
-      const ofKey = this.#keyChanges.of(key, run.edits.get(name), time.lastStamp + changes.length, rules);
+      const ofKey = changesOfKey(key, run.edits.get(name), lastStamp + changes.length, rules);
       if (typeof ofKey === 'string') run.error = ofKey;
+      else if (ofKey.some(change => this.#lacksTotal(slot, change))) run.error = TOO_MANY_COUNTER_ACTORS.error;
       else
         for (const { key: record, mutation } of ofKey) {
           // Like a `SET`, a single command may be timestamped again to supersede what it has not read.
-          changes.push({ key: record, mutation: { ...mutation, madeAtMs: time.nowMs, isFinal: call === undefined } });
+          changes.push({
+            key: record,
+            mutation: { ...mutation, madeAtMs: key.state.nowMs, isFinal: call === undefined },
+          });
           bytes += record.length + ('value' in mutation ? mutation.value.length : 0);
         }
       if (changes.length > MAX_RECORDS_OF_TRANSACTION)
