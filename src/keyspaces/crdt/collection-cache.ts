@@ -58,11 +58,8 @@ export class CollectionCache {
   wasUsed = false;
   readonly #host: CacheHost;
   readonly #reservation: Reservation;
-  /**
-   * The collections that stay between commands, by `keyName` and the most recently used last. Each has its fields of one
-   * type that were written at or after this time.
-   */
-  readonly #entries = new Map<string, number>();
+  /** The collections that stay between commands, by `keyName` and the most recently used last. Each is complete. */
+  readonly #entries = new Set<string>();
   #entryBytes = 0;
   /** The largest collection, with its size when it was loaded. */
   #largest: { readonly name: string; readonly bytes: number; idleTicks: number } | undefined;
@@ -85,20 +82,15 @@ export class CollectionCache {
     return this.dataset.find(key);
   }
 
-  /** The expiry cutoff with which the key was loaded; undefined if it is not cached. */
-  cutoffOf(key: Buffer): number | undefined {
-    return this.#entries.get(keyName(key));
-  }
-
   /** Whether the key is cached in this state, which counts as a use. @param name its `keyName`. */
   has({ key, visible }: KeyState, name = keyName(key)): boolean {
     this.wasUsed = true;
-    const cached = this.#entries.get(name) === visible.cutoffMs ? this.dataset.sizeOf(key) : undefined;
+    const cached = this.dataset.sizeOf(key);
     // The sizes differ once a cached field has reached its own expiry.
     if (cached === undefined || cached.type !== visible.type || cached.size !== visible.size) return false;
     if (this.#largest?.name === name) this.#largest.idleTicks = 0;
     // The order matters only when eviction is near.
-    if (this.#bytes > this.#cachedLimit / 2 && this.#entries.delete(name)) this.#entries.set(name, visible.cutoffMs);
+    if (this.#bytes > this.#cachedLimit / 2 && this.#entries.delete(name)) this.#entries.add(name);
     return true;
   }
 
@@ -107,12 +99,12 @@ export class CollectionCache {
     if (bytes > this.#cachedLimit) this.#dropIfOversized();
   }
 
-  /** Records that the key has all its fields that are visible at this expiry cutoff, so that it may stay. */
-  keep(key: Buffer, cutoffMs: number): void {
+  /** Records that the key has all its visible fields, so that it may stay. */
+  keep(key: Buffer): void {
     const name = keyName(key);
     const bytes = this.executor.keys.bytesOf(key);
     if (bytes > (this.#largest?.bytes ?? 0)) this.#largest = { name, bytes, idleTicks: 0 };
-    this.#entries.set(name, cutoffMs);
+    this.#entries.add(name);
     this.#entryBytes += ENTRY_BYTES + key.length;
   }
 
@@ -126,7 +118,7 @@ export class CollectionCache {
   /** Call this between commands. */
   evict(): void {
     if (this.#excessBytes <= 0) return;
-    for (const name of this.#entries.keys()) {
+    for (const name of this.#entries) {
       this.drop(Buffer.from(name, 'latin1'));
       if (this.#excessBytes <= -EVICTION_BATCH_BYTES) return;
     }
@@ -142,11 +134,6 @@ export class CollectionCache {
 
   get #bytes(): number {
     return this.dataset.bytes + this.#entryBytes;
-  }
-
-  /** The number of the key's elements. */
-  sizeOf(key: Buffer): number {
-    return this.dataset.sizeOf(key)?.size ?? 0;
   }
 
   /** The edits of a key, with the expiry that each field has now. For a key that was replaced, all its fields. */
@@ -177,24 +164,19 @@ export class CollectionCache {
 
   /** Sets or deletes fields of one type, which must match the key's type if it is cached. */
   put(key: Buffer, fields: readonly CachedField[]): void {
+    if (fields.length === 0) return;
     const { collections } = this.dataset;
     const expiring = fields.some(({ expiry }) => expiry?.atMs) ? collections.openExpiringHash(key) : undefined;
+    const opened = expiring ?? collections.open(key, typeOfName(fields[0]!.name)!);
     for (const { name, value, expiry } of fields) {
-      const type = typeOfName(name)!;
       const field = fieldIn(name);
-      if (value === undefined) (expiring ?? collections.open(key, type)).delete(field);
-      else if (expiring !== undefined) {
-        expiring.set(field, value);
-        expiring.expireAt(field, expiry?.atMs ?? NEVER);
-      } else if (type === 'hash') collections.open(key, type).set(field, value);
-      else if (type === 'set') collections.open(key, type).add(field);
-      else collections.open(key, type).set(field, scoreIn(value));
+      if (value === undefined) opened.delete(field);
+      else if (opened.type === 'set') opened.add(field);
+      else if (opened.type === 'zset') opened.set(field, scoreIn(value));
+      else opened.set(field, value);
+      if (value !== undefined) expiring?.expireAt(field, expiry?.atMs ?? NEVER);
     }
     collections.commit();
-  }
-
-  putString(key: Buffer, value: Uint8Array): void {
-    this.dataset.put(key, value, NEVER);
   }
 
   drop(key: Buffer): void {

@@ -51,7 +51,7 @@ export class CollectionChanges {
    * @returns an error if the edits have exceeded a limit.
    */
   of(state: KeyState, edited: EditedCollection, lastStamp: Stamp): RecordChange[] | string {
-    const { key, nowMs, stats, visible } = state;
+    const { nowMs, stats, visible } = state;
     const { isReplaced, edits, size, expiryAtMs } = edited;
     const written = edits.filter(({ value }) => value !== undefined);
     const error = written.length === 0 ? undefined : exceededLimit(state, written, size);

@@ -11,8 +11,6 @@ import type { CrdtType } from '../../storage/records/value-type.ts';
 import { fieldIn, scoreIn } from './field-names.ts';
 import type { FieldRecords, KeyState } from './field-records.ts';
 
-const NAMES_PER_READ = 256;
-
 /**
  * Encodes a collection as an RDB value, as it was when the snapshot was created. The format has the number of fields,
  * then the fields in any order, so a field that is about to change is encoded ahead of its turn (copy-on-write).
@@ -41,14 +39,9 @@ export class CollectionSnapshot {
       earliestMs === NEVER
         ? beginTable(this.#out, this.#type, visible.size)
         : beginExpiringHash(this.#out, visible.size, earliestMs);
-    for (let first = 0, left = visible.size; left > 0 && first < stats!.records; first += NAMES_PER_READ)
-      for (const field of records.liveOf(key, first, NAMES_PER_READ)) {
-        if (!records.isVisible(field, visible)) continue;
-        if (stats!.isMap) this.#write(field.name, field.value, NEVER);
-        else
-          this.#pending.getOrInsertComputed(store.hashOf(fieldKeyOf(key, field.name)), () => []).push(field.dot.stamp);
-        left--;
-      }
+    for (const { name, value, dot } of records.someOf(key, visible.size, field => records.isVisible(field, visible)))
+      if (stats!.isMap) this.#write(name, value, NEVER);
+      else this.#pending.getOrInsertComputed(store.hashOf(fieldKeyOf(key, name)), () => []).push(dot.stamp);
   }
 
   /** Roughly the memory of the old fields. */

@@ -2,7 +2,7 @@ import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Digest } from '../../storage/merkle/contribution.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { CRDT_TYPES } from '../../storage/records/value-type.ts';
-import type { KeyExpiry } from './expiry-crdt.ts';
+import { type KeyExpiry, type Lifetime, resolveLifetimes } from './expiry-crdt.ts';
 import { typeOfName } from './field-names.ts';
 
 /** What a live record contributes to a collection's stats. */
@@ -176,10 +176,11 @@ export class CollectionStats implements KeyExpiry {
     this.deletedWord = (this.deletedWord ^ digest[0]) >>> 0;
   }
 
-  /** @param registers the `sinceMs` of each live register. */
-  setExpiry({ atMs, cutoffMs }: KeyExpiry, registers: readonly number[]): void {
-    this.expiries = Math.min(registers.length, 2);
-    this.hasLifetimes = registers.some(sinceMs => sinceMs > 0) ? 1 : 0;
+  /** @param lifetimes the live expiry registers. */
+  setLifetimes(lifetimes: readonly Lifetime[]): void {
+    const { atMs, cutoffMs } = resolveLifetimes(lifetimes);
+    this.expiries = Math.min(lifetimes.length, 2);
+    this.hasLifetimes = lifetimes.some(({ register }) => register > 0) ? 1 : 0;
     if (atMs !== this.atMs) this.hasPassed = 0;
     this.atMs = atMs;
     this.cutoffMs = cutoffMs;

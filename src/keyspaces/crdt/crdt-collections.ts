@@ -78,7 +78,7 @@ export class CrdtCollections implements FieldListener {
   ) {
     this.#host = host;
     this.#store = store;
-    this.records = new FieldRecords(store);
+    this.records = new FieldRecords(store, key => this.uncache(key));
     store.fieldObserver = new FieldIndexer(store, this.records, this);
     this.changes = new CollectionChanges(this.records, conflicts);
     this.dumps = new PagedDumps(store, this.records, host.workingMemory);
@@ -149,7 +149,7 @@ export class CrdtCollections implements FieldListener {
     cache.drop(key);
     cache.put(
       key,
-      fields.map(field => ({ ...field, value: field.value.subarray(0, LARGE_VALUE_BYTES) })),
+      Array.from(fields, field => ({ ...field, value: field.value.subarray(0, LARGE_VALUE_BYTES) })),
     );
     const { encoding } = cache.find(key)!;
     cache.drop(key);
@@ -217,7 +217,7 @@ export class CrdtCollections implements FieldListener {
     const cutoffMs = latestCutoffMs <= knownUpToMs ? latestCutoffMs : stats.unsweptCutoffMs;
     if (cutoffMs > knownUpToMs) return NOTHING_TO_SWEEP;
     const limit = stats.expiredBeforeMs >= cutoffMs ? Math.min(FIELDS_PER_SWEEP, stats.expired) : FIELDS_PER_SWEEP;
-    const expired = cutoffMs === 0 ? [] : records.someOf(key, limit, field => records.hasExpired(field, cutoffMs));
+    const expired = cutoffMs === 0 ? [] : [...records.someOf(key, limit, field => records.hasExpired(field, cutoffMs))];
     const deletes = expired.length === FIELDS_PER_SWEEP ? 'some' : 'all';
     if (deletes === 'all') stats.unsweptCutoffMs = stats.cutoffMs;
     records.index!.put(key, stats);
@@ -245,14 +245,12 @@ export class CrdtCollections implements FieldListener {
     this.dumps.willChange(hash, ref);
   }
 
-  fieldsChanged(key: Buffer, fields: readonly (LiveField | RemovedField)[]): void {
-    const cache = this.#cache;
-    const cutoffMs = cache?.cutoffOf(key);
-    if (cache === undefined || cutoffMs === undefined) return;
-    const type = cache.find(key)?.type ?? 'none';
+  fieldsChanged(key: Buffer, fields: readonly (LiveField | RemovedField)[], cutoffMs: number): void {
+    const type = this.#cache?.find(key)?.type;
+    if (type === undefined) return;
     const cached = (field: LiveField | RemovedField): CachedField =>
       field.value !== undefined && this.records.hasExpired(field, cutoffMs) ? { ...field, value: undefined } : field;
-    cache.put(key, fields.filter(({ name }) => typeOfName(name) === type).map(cached));
+    this.cache.put(key, fields.filter(({ name }) => typeOfName(name) === type).map(cached));
   }
 
   fieldsDropped(slot?: number): void {

@@ -1,30 +1,22 @@
-import type { ActorIndex } from '../../cluster/clocks/actors.ts';
-import { type ByteRange, rangeOf, viewOf } from '../../lib/byte-range.ts';
+import { rangeOf } from '../../lib/byte-range.ts';
 import { PER_TASK } from '../../lib/time-slices.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { SlotTotal } from '../../storage/hash-table/slot-array.ts';
-import { NO_RECORD, type RecordStore } from '../../storage/record-store.ts';
+import type { RecordStore } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
-import { type CollectionRecords, Collections } from '../../types/collections/collections.ts';
-import type { OpenCollection } from '../../types/collections/open-collection.ts';
-import { PageTable } from '../../types/collections/pages/page-table.ts';
+import { Dataset } from '../../types/dataset/dataset.ts';
 
 /**
  * A local index of the hash fields that expire: for each key, a sorted set of their names by time. It finds those that
  * are due and that active expiry has not dropped yet, without visiting the others.
  */
-export class FieldDeadlines implements CollectionRecords {
-  readonly #entries: RecordStore;
-  readonly #sets: Collections;
-  readonly #actor: ActorIndex;
-  #version = 0;
+export class FieldDeadlines {
+  readonly #sets: Dataset;
   readonly #count = new SlotTotal();
 
   /** @param store the keyspace's store. */
   constructor(store: RecordStore) {
-    this.#entries = store.createEmpty(false);
-    this.#sets = new Collections(this, new PageTable({ hashKey: store.hashKey }));
-    this.#actor = store.actors.intern('index');
+    this.#sets = new Dataset(store.createEmpty(false));
   }
 
   /** The number of fields in all keys. */
@@ -33,33 +25,33 @@ export class FieldDeadlines implements CollectionRecords {
   }
 
   get usedBytes(): number {
-    return this.#entries.memory.usedBytes + this.#sets.pages.usedBytes;
+    return this.#sets.usedBytes;
   }
 
   get reservedBytes(): number {
-    return this.#entries.memory.reservedBytes + this.#sets.pages.reservedBytes;
+    return this.#sets.reservedBytes;
   }
 
   /** @param atMs `NEVER` removes the field. */
   set(key: Buffer, name: Buffer, atMs: number): void {
-    const names = this.#sets.open(key, 'zset');
+    const names = this.#sets.collections.open(key, 'zset');
     const { size } = names;
     if (atMs === NEVER) names.delete(name);
     else names.set(name, atMs);
     this.#count.add(slotOf(key), names.size - size);
-    this.#sets.commit();
+    this.#sets.collections.commit();
   }
 
   /** The earliest time of the key's fields; `NEVER` if none expires. */
   earliestOf(key: Buffer): number {
     let earliestMs = NEVER;
-    this.#sets.open(key, 'zset').visit(0, 1, (_, atMs) => (earliestMs = atMs));
+    this.#sets.collections.open(key, 'zset').visit(0, 1, (_, atMs) => (earliestMs = atMs));
     return earliestMs;
   }
 
   /** The names of the key's fields whose time has come. */
   dueOf(key: Buffer, nowMs: number): readonly Buffer[] {
-    const names = this.#sets.open(key, 'zset');
+    const names = this.#sets.collections.open(key, 'zset');
     const due: Buffer[] = [];
     names.visit(0, names.countBelow(nowMs, true), name => due.push(Buffer.from(name)));
     return due;
@@ -67,31 +59,13 @@ export class FieldDeadlines implements CollectionRecords {
 
   dropSlot(slot: number): void {
     this.#count.drop(slot);
-    this.#entries.dropSlot(slot);
+    this.#sets.store.dropSlot(slot);
   }
 
   /** Frees memory incrementally. */
   compact(): void {
-    const { records } = this.#entries;
-    this.#entries.freeDropped(PER_TASK.records, ref => this.#sets.replaced(rangeOf(records.valueView(ref)), undefined));
-    this.#entries.memory.compact(PER_TASK.records);
-    this.#sets.pages.freeReleased(PER_TASK.records);
-    this.#sets.pages.compact(PER_TASK.records);
-  }
-
-  // `CollectionRecords`
-
-  valueInPlace(key: Buffer): ByteRange | undefined {
-    const ref = this.#entries.find(slotOf(key), this.#entries.hashOf(key), key);
-    return ref === NO_RECORD ? undefined : rangeOf(this.#entries.records.valueView(ref));
-  }
-
-  putCollection({ key, value }: OpenCollection): void {
-    const bytes = Buffer.from(viewOf(value));
-    this.#entries.putValue(slotOf(key), this.#entries.hashOf(key), key, bytes, ++this.#version, this.#actor, NEVER);
-  }
-
-  remove(key: Buffer): void {
-    this.#entries.remove(slotOf(key), this.#entries.hashOf(key), key);
+    const { store, collections } = this.#sets;
+    store.freeDropped(PER_TASK.records, ref => collections.replaced(rangeOf(store.records.valueView(ref)), undefined));
+    this.#sets.compact();
   }
 }

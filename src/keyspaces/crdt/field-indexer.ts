@@ -8,7 +8,7 @@ import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/recor
 import { type FieldMap, indexOfField, isSameField, type MappedField } from '../../storage/records/field-map.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { CollectionStats, type LiveRecord } from './collection-stats.ts';
-import { type Lifetime, resolveLifetimes } from './expiry-crdt.ts';
+import type { Lifetime } from './expiry-crdt.ts';
 import { FieldDeadlines } from './field-deadlines.ts';
 import { FieldIndex } from './field-index.ts';
 import { isExpiryName, registerIn } from './field-names.ts';
@@ -24,7 +24,8 @@ export interface RemovedField {
 export interface FieldListener {
   /** The record is about to be replaced or removed. */
   fieldWillChange(hash: number, ref: RecordRef): void;
-  fieldsChanged(key: Buffer, fields: readonly (LiveField | RemovedField)[]): void;
+  /** @param cutoffMs fields written before this time have expired with the key. */
+  fieldsChanged(key: Buffer, fields: readonly (LiveField | RemovedField)[], cutoffMs: number): void;
   /** A slot or the whole store was dropped. */
   fieldsDropped(slot?: number): void;
 }
@@ -94,7 +95,11 @@ export class FieldIndexer implements FieldObserver {
       this.#records.deadlines ??= new FieldDeadlines(this.#store);
       this.#records.deadlines.set(key, name, after?.atMs ?? NEVER);
     }
-    this.#listener.fieldsChanged(key, [this.#records.liveAt(name, ref) ?? { name, value: undefined }]);
+    this.#listener.fieldsChanged(
+      key,
+      [this.#records.liveAt(name, ref) ?? { name, value: undefined }],
+      stats.expiredBeforeMs,
+    );
   }
 
   #mapChanged(key: Buffer, stats: CollectionStats, ref: RecordRef): void {
@@ -120,7 +125,7 @@ export class FieldIndexer implements FieldObserver {
     stats.bytes = stats.isMap && !this.#store.records.isTombstone(ref) ? this.#store.records.bytesOf(ref) : 0;
     if (changed.some(({ name }) => isExpiryName(name))) this.#setLifetimes(key, stats, lifetimesIn(fields));
     this.#records.index!.put(key, stats);
-    this.#listener.fieldsChanged(key, changed);
+    this.#listener.fieldsChanged(key, changed, stats.expiredBeforeMs);
   }
 
   /** The copies have the same versions, so only the index of their names and their size are new. */
@@ -166,10 +171,7 @@ export class FieldIndexer implements FieldObserver {
   }
 
   #setLifetimes(key: Buffer, stats: CollectionStats, lifetimes: readonly Lifetime[]): void {
-    stats.setExpiry(
-      resolveLifetimes(lifetimes),
-      lifetimes.map(({ register }) => register),
-    );
+    stats.setLifetimes(lifetimes);
     this.#records.countExpired(key, stats, stats.hasPassed ? stats.atMs : stats.cutoffMs);
   }
 

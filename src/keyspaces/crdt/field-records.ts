@@ -69,9 +69,12 @@ export class FieldRecords {
   readonly #store: RecordStore;
   /** By `keyName`, most recently used last. Replicas keep comparing a collection while several of them write to it. */
   readonly #buckets = new Map<string, FieldBuckets>();
+  readonly #cutoffChanged: (key: Buffer) => void;
 
-  constructor(store: RecordStore) {
+  /** @param cutoffChanged hears of each key whose fields may have expired with it, or come back. */
+  constructor(store: RecordStore, cutoffChanged: (key: Buffer) => void) {
     this.#store = store;
+    this.#cutoffChanged = cutoffChanged;
   }
 
   hasRecordsOf(slot: number, key: Uint8Array): boolean {
@@ -128,15 +131,13 @@ export class FieldRecords {
     return lifetimeIn(register, this.#store.records.valueView(ref), this.#store.records.stampOf(ref));
   }
 
-  /** Returns up to `limit` matching fields, and reads the index only until it has found them. */
-  someOf(key: Buffer, limit: number, isWanted: (field: LiveField) => boolean): readonly LiveField[] {
-    const found: LiveField[] = [];
-    for (let first = 0; found.length < limit; first += NAMES_PER_PAGE) {
+  /** Up to `limit` matching fields. It reads the index a page at a time, and only until it has found them. */
+  *someOf(key: Buffer, limit: number, isWanted: (field: LiveField) => boolean): Generator<LiveField, void> {
+    for (let first = 0, left = limit; left > 0; first += NAMES_PER_PAGE) {
       const page = this.liveOf(key, first, NAMES_PER_PAGE);
-      found.push(...page.filter(isWanted));
-      if (page.length < NAMES_PER_PAGE) break;
+      for (const field of page) if (isWanted(field) && left-- > 0) yield field;
+      if (page.length < NAMES_PER_PAGE) return;
     }
-    return found.slice(0, limit);
   }
 
   /** The record keys of the key's deleted fields. Tombstones are not indexed, so this scans the slot. */
@@ -240,6 +241,7 @@ export class FieldRecords {
     else if (stats.expired > 0 || cutoffMs > stats.expiredBeforeMs)
       stats.expired = this.fieldsOf(key).filter(field => this.hasExpired(field, cutoffMs)).length;
     stats.expiredBeforeMs = cutoffMs;
+    this.#cutoffChanged(key);
     return true;
   }
 

@@ -63,7 +63,7 @@ export class AccessedKey {
     }
     if (isString) {
       store.countHit(ref);
-      cache.dataset.shared.withoutDefaultTtl(() => cache.putString(key, store.records.valueView(ref)!));
+      cache.dataset.shared.withoutDefaultTtl(() => cache.dataset.put(key, store.records.valueView(ref), NEVER));
     }
     if (this.#part === undefined) this.#loadExpiry();
   }
@@ -74,7 +74,8 @@ export class AccessedKey {
 
   /** The number of the collection's elements, with those that are not in the cache. */
   get size(): number {
-    return this.collections.cache.sizeOf(this.state.key) + (this.#part === undefined ? 0 : this.#part.unloaded - 1);
+    const cached = this.collections.cache.dataset.sizeOf(this.state.key)?.size ?? 0;
+    return cached + (this.#part === undefined ? 0 : this.#part.unloaded - 1);
   }
 
   /** The type of the collection, if the cache lacks some of its fields. */
@@ -124,7 +125,7 @@ export class AccessedKey {
     cache.put(key, fields);
     if (former === undefined) this.#loadExpiry();
     this.#isKept = this.#part === undefined;
-    if (this.#isKept) cache.keep(key, visible.cutoffMs);
+    if (this.#isKept) cache.keep(key);
     return count;
   }
 
@@ -138,7 +139,7 @@ export class AccessedKey {
       return cache.drop(key);
     // Between transactions, the cache has no expiry times.
     if (found.expiryAtMs !== NEVER) cache.dataset.expireAt(key, NEVER);
-    if (this.type === undefined) cache.keep(key, this.state.visible.cutoffMs);
+    if (this.type === undefined) cache.keep(key);
   }
 }
 

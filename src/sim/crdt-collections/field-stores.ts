@@ -181,7 +181,7 @@ export class FieldStores {
     // The cache is reloaded when it has a field too many or too few because of the field's own expiry.
     const neverExpires = ({ name }: { name: Buffer }): boolean =>
       !collection.fields.get(String(fieldIn(name)))?.expiries.length;
-    const unexpired = contentsOf(since(cache.cutoffOf(key.bytes)!).filter(neverExpires), type);
+    const unexpired = contentsOf(since(stats!.expiredBeforeMs).filter(neverExpires), type);
     compare('cache', textOf(contentsOf(cache.fieldsOf(key.bytes).filter(neverExpires), type)), textOf(unexpired));
   }
 
