@@ -5,7 +5,7 @@ const UNLIMITED_TOMBSTONE_BYTES = 1 << 30;
 
 /** The memory that collecting all tombstones would free, including the index entries of deleted collections. */
 export function tombstoneBytesOf({ store, collections }: StringsAndCollections): number {
-  return store.memory.tombstoneBytes + (collections.records.index?.deletedBytes ?? 0);
+  return store.memory.tombstoneBytes + (collections.records.index?.deletedBytes.total ?? 0);
 }
 
 /**
@@ -14,6 +14,6 @@ export function tombstoneBytesOf({ store, collections }: StringsAndCollections):
  * counted.
  */
 export function hasTooManyTombstones(keyspace: StringsAndCollections, maxMemoryBytes: number): boolean {
-  const bytes = tombstoneBytesOf(keyspace) + (keyspace.collections.records.index?.expiredBytes ?? 0);
+  const bytes = tombstoneBytesOf(keyspace) + (keyspace.collections.records.index?.expiredBytes.total ?? 0);
   return bytes >= (maxMemoryBytes === 0 ? UNLIMITED_TOMBSTONE_BYTES : maxMemoryBytes / 4);
 }

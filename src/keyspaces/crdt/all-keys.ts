@@ -21,10 +21,10 @@ export function sizesOf({ store, collections }: StringsAndCollections): {
 } {
   const { index, deadlines } = collections.records;
   return {
-    keys: store.accounts.keyCount - (index?.surplus ?? 0),
+    keys: store.accounts.keyCount - (index?.surplus.total ?? 0),
     tombstones: store.accounts.tombstoneCount,
     tombstoneBytes: Math.round(store.memory.tombstoneBytes),
-    expiring: store.accounts.expiringCount + (index?.expiringCount ?? 0) - (deadlines?.count ?? 0),
+    expiring: store.accounts.expiringCount + (index?.expiringCount.total ?? 0) - (deadlines?.count ?? 0),
     usedBytes: store.memory.usedBytes + collections.usedBytes,
     reservedBytes: store.memory.reservedBytes + collections.reservedBytes,
     filledPages: store.memory.filledPages,
@@ -32,7 +32,7 @@ export function sizesOf({ store, collections }: StringsAndCollections): {
 }
 
 export function keysInSlot({ store, collections }: StringsAndCollections, slot: number): number {
-  return store.accounts.keysIn(slot) - (collections.records.index?.surplusIn(slot) ?? 0);
+  return store.accounts.keysIn(slot) - (collections.records.index?.surplus.of(slot) ?? 0);
 }
 
 /** Like `pageOf`, for keys of all types. @param isListed selects the slots to list. */

@@ -116,7 +116,7 @@ export class CollectionChanges {
       if (field !== undefined && records.hasExpired(field, visible.cutoffMs))
         toDelete.set(idOfName(name), fieldKeyOf(key, name));
     }
-    return [...toDelete.values()].map(fieldKey => deletionOf(fieldKey, nowMs));
+    return [...toDelete.values()].map(deletionOf);
   }
 
   /** An already deleted field is deleted again: too few replicas may have acknowledged the first deletion. */
@@ -124,15 +124,19 @@ export class CollectionChanges {
     const { key, nowMs, visible } = state;
     const fieldKey = fieldKeyOf(key, name);
     if (value !== undefined && origin === undefined) return [writeOf(fieldKey, value, nowMs, atMs)];
-    if (origin === 'expiry') return [fieldExpiryOf(fieldKey, atMs, nowMs)];
-    if (value === undefined) return this.#records.hasVersion(key, name) ? [deletionOf(fieldKey, nowMs)] : [];
+    if (origin === 'expiry') return [fieldExpiryOf(fieldKey, atMs)];
+    if (value === undefined) return this.#records.hasVersion(key, name) ? [deletionOf(fieldKey)] : [];
     const field = this.#records.liveField(key, name);
     const stored = field !== undefined && this.#records.isVisible(field, visible) ? field : undefined;
-    const increment = incrementOf(fieldKey, (base ?? stored)?.value, value, nowMs);
+    const increment = incrementOf((base ?? stored)?.value, value, nowMs);
     if (increment === undefined) return [writeOf(fieldKey, value, nowMs, atMs)];
     const keptMs = base === undefined && stored !== undefined ? deadlineOf(stored) : NEVER;
-    const expiry = atMs === keptMs ? [] : [fieldExpiryOf(fieldKey, atMs, nowMs)];
-    return [...(base === undefined ? [] : this.#changesOf(state, base)), increment, ...expiry];
+    const expiry = atMs === keptMs ? [] : [fieldExpiryOf(fieldKey, atMs)];
+    return [
+      ...(base === undefined ? [] : this.#changesOf(state, base)),
+      { key: fieldKey, mutation: increment },
+      ...expiry,
+    ];
   }
 }
 

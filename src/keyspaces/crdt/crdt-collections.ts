@@ -15,9 +15,9 @@ import { type CachedField, type CacheHost, CollectionCache } from './collection-
 import { CollectionChanges } from './collection-changes.ts';
 import { cutoffOf, obsoleteLifetimes, pendingExpiryOf, resolveLifetimes } from './expiry-crdt.ts';
 import { ALREADY_DUE } from './field-index.ts';
-import { FieldIndexer, type FieldListener, type RemovedField } from './field-indexer.ts';
+import { FieldIndexer, type FieldListener } from './field-indexer.ts';
 import { typeOfName } from './field-names.ts';
-import { FieldRecords, type KeyState, type LiveField } from './field-records.ts';
+import { FieldRecords, type KeyState } from './field-records.ts';
 import { MAX_FIELDS, TOO_MANY_FIELDS, tooLittleMemory } from './limits.ts';
 import { PagedDumps } from './paged-dumps.ts';
 import { deletionOf, expiryDeletionOf, type RecordChange } from './record-changes.ts';
@@ -245,12 +245,10 @@ export class CrdtCollections implements FieldListener {
     this.dumps.willChange(hash, ref);
   }
 
-  fieldsChanged(key: Buffer, fields: readonly (LiveField | RemovedField)[], cutoffMs: number): void {
+  fieldsChanged(key: Buffer, fields: readonly CachedField[]): void {
     const type = this.#cache?.find(key)?.type;
-    if (type === undefined) return;
-    const cached = (field: LiveField | RemovedField): CachedField =>
-      field.value !== undefined && this.records.hasExpired(field, cutoffMs) ? { ...field, value: undefined } : field;
-    this.cache.put(key, fields.filter(({ name }) => typeOfName(name) === type).map(cached));
+    const ofType = type && fields.filter(({ name }) => typeOfName(name) === type);
+    if (ofType !== undefined) this.cache.put(key, ofType);
   }
 
   fieldsDropped(slot?: number): void {

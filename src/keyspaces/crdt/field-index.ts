@@ -30,16 +30,19 @@ export const ALREADY_DUE = 1;
  */
 export class FieldIndex implements CollectionRecords {
   readonly entries: RecordStore;
+  /** The store's live records minus the keys that clients count. */
+  readonly surplus = new SlotTotal();
+  /** Collections with a pending expiry. */
+  readonly expiringCount = new SlotTotal();
+  /** Estimated bytes of the entries of keys that have only tombstones. */
+  readonly deletedBytes = new SlotTotal();
+  /** Estimated bytes of expired fields that are not yet swept. */
+  readonly expiredBytes = new SlotTotal();
   readonly #names: Collections;
   /** The number (f64) of each expiry register of keys recreated after an expiry, so that no lookup scans the names. */
   readonly #registers: RecordStore;
   readonly #actor: ActorIndex;
   #version = 0;
-  /** The store's live records minus the keys that clients count. */
-  readonly #surplus = new SlotTotal();
-  readonly #expiringCount = new SlotTotal();
-  readonly #deletedBytes = new SlotTotal();
-  readonly #expiredBytes = new SlotTotal();
 
   /** @param store the keyspace's store. */
   constructor(store: RecordStore) {
@@ -55,29 +58,6 @@ export class FieldIndex implements CollectionRecords {
 
   get reservedBytes(): number {
     return this.entries.memory.reservedBytes + this.#registers.memory.reservedBytes + this.#names.pages.reservedBytes;
-  }
-
-  get surplus(): number {
-    return this.#surplus.total;
-  }
-
-  surplusIn(slot: number): number {
-    return this.#surplus.of(slot);
-  }
-
-  /** Collections with a pending expiry. */
-  get expiringCount(): number {
-    return this.#expiringCount.total;
-  }
-
-  /** Estimated bytes of the entries of keys that have only tombstones. */
-  get deletedBytes(): number {
-    return this.#deletedBytes.total;
-  }
-
-  /** Estimated bytes of expired fields that are not yet swept. */
-  get expiredBytes(): number {
-    return this.#expiredBytes.total;
   }
 
   /** Returns a copy; undefined if the key has no field records. */
@@ -115,7 +95,7 @@ export class FieldIndex implements CollectionRecords {
   /** Replaces the list that `registersOf` has returned. The caller updates the stats. */
   setRegisters(key: Buffer, before: readonly number[], registers: readonly number[]): void {
     const [slot, hash] = [slotOf(key), this.#registers.hashOf(key)];
-    this.#surplus.add(slot, registers.length - before.length);
+    this.surplus.add(slot, registers.length - before.length);
     if (registers.every(register => register === 0)) return void this.#registers.remove(slot, hash, key);
     const bytes = Buffer.allocUnsafe(8 * registers.length);
     for (const [i, register] of registers.entries()) bytes.writeDoubleBE(register, 8 * i);
@@ -158,7 +138,7 @@ export class FieldIndex implements CollectionRecords {
 
   /** Takes constant time. `compact` frees the entries and their names later. */
   dropSlot(slot: number): void {
-    for (const total of [this.#surplus, this.#expiringCount, this.#deletedBytes, this.#expiredBytes]) total.drop(slot);
+    for (const total of [this.surplus, this.expiringCount, this.deletedBytes, this.expiredBytes]) total.drop(slot);
     this.entries.dropSlot(slot);
     this.#registers.dropSlot(slot);
   }
@@ -215,10 +195,10 @@ export class FieldIndex implements CollectionRecords {
 
   #count(slot: number, key: Buffer, stats: CollectionStats, change: 1 | -1): void {
     const live = stats.isMap ? Math.min(1, stats.fields + stats.expiries) : stats.fields;
-    this.#surplus.add(slot, change * (live - (stats.isCounted ? 1 : 0)));
-    if (stats.isExpiring) this.#expiringCount.add(slot, change);
-    if (stats.fields + stats.expiries === 0) this.#deletedBytes.add(slot, change * (EMPTY_ENTRY_BYTES + key.length));
-    else this.#expiredBytes.add(slot, change * stats.expiredBytes);
+    this.surplus.add(slot, change * (live - (stats.isCounted ? 1 : 0)));
+    if (stats.isExpiring) this.expiringCount.add(slot, change);
+    if (stats.fields + stats.expiries === 0) this.deletedBytes.add(slot, change * (EMPTY_ENTRY_BYTES + key.length));
+    else this.expiredBytes.add(slot, change * stats.expiredBytes);
   }
 
   /** A command looks up its key many times, and the cursor makes that one search. */

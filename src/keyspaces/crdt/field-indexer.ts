@@ -7,25 +7,20 @@ import type { FieldObserver } from '../../storage/observers.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
 import { type FieldMap, indexOfField, isSameField, type MappedField } from '../../storage/records/field-map.ts';
 import { NEVER } from '../../storage/records/record.ts';
+import type { CachedField } from './collection-cache.ts';
 import { CollectionStats, type LiveRecord } from './collection-stats.ts';
 import type { Lifetime } from './expiry-crdt.ts';
 import { FieldDeadlines } from './field-deadlines.ts';
 import { FieldIndex } from './field-index.ts';
 import { isExpiryName, registerIn } from './field-names.ts';
-
 import { type FieldRecords, isLive, type LiveField, lifetimesIn } from './field-records.ts';
-
-export interface RemovedField {
-  readonly name: Buffer;
-  readonly value: undefined;
-}
 
 /** Is notified synchronously when fields change. */
 export interface FieldListener {
   /** The record is about to be replaced or removed. */
   fieldWillChange(hash: number, ref: RecordRef): void;
-  /** @param cutoffMs fields written before this time have expired with the key. */
-  fieldsChanged(key: Buffer, fields: readonly (LiveField | RemovedField)[], cutoffMs: number): void;
+  /** A field that has expired with its key counts as deleted. */
+  fieldsChanged(key: Buffer, fields: readonly CachedField[]): void;
   /** A slot or the whole store was dropped. */
   fieldsDropped(slot?: number): void;
 }
@@ -95,11 +90,7 @@ export class FieldIndexer implements FieldObserver {
       this.#records.deadlines ??= new FieldDeadlines(this.#store);
       this.#records.deadlines.set(key, name, after?.atMs ?? NEVER);
     }
-    this.#listener.fieldsChanged(
-      key,
-      [this.#records.liveAt(name, ref) ?? { name, value: undefined }],
-      stats.expiredBeforeMs,
-    );
+    this.#listener.fieldsChanged(key, [this.#shown(name, this.#records.liveAt(name, ref), stats)]);
   }
 
   #mapChanged(key: Buffer, stats: CollectionStats, ref: RecordRef): void {
@@ -109,11 +100,11 @@ export class FieldIndexer implements FieldObserver {
     if (after?.isPromoted && stats.isMap) return this.#mapPromoted(key, stats, after.fields);
     if ((after ?? before)!.isPromoted) return this.#records.index!.put(key, stats);
     const [old, fields] = [before?.fields ?? [], after?.fields ?? []];
-    const changed: (LiveField | RemovedField)[] = [];
+    const changed: CachedField[] = [];
     const change = (name: Buffer, from: MappedField | undefined, to: MappedField | undefined): void => {
       const hash = this.#store.hashOf(fieldKeyOf(key, name));
       this.#count(key, stats, name, hash, from && this.#countedOf(hash, from), to && this.#countedOf(hash, to));
-      changed.push(isLive(to) ? to : { name, value: undefined });
+      changed.push(this.#shown(name, isLive(to) ? to : undefined, stats));
     };
     for (const [i, field] of fields.entries()) {
       const previous = old[indexOfField(old, field.name, i)];
@@ -125,7 +116,11 @@ export class FieldIndexer implements FieldObserver {
     stats.bytes = stats.isMap && !this.#store.records.isTombstone(ref) ? this.#store.records.bytesOf(ref) : 0;
     if (changed.some(({ name }) => isExpiryName(name))) this.#setLifetimes(key, stats, lifetimesIn(fields));
     this.#records.index!.put(key, stats);
-    this.#listener.fieldsChanged(key, changed, stats.expiredBeforeMs);
+    this.#listener.fieldsChanged(key, changed);
+  }
+
+  #shown(name: Buffer, field: LiveField | undefined, { expiredBeforeMs }: CollectionStats): CachedField {
+    return field === undefined || this.#records.hasExpired(field, expiredBeforeMs) ? { name, value: undefined } : field;
   }
 
   /** The copies have the same versions, so only the index of their names and their size are new. */
@@ -136,11 +131,8 @@ export class FieldIndexer implements FieldObserver {
     stats.records += fields.length;
     stats.bytes = sum(live.map(({ name }) => this.#store.records.bytesOf(this.#records.find(fieldKeyOf(key, name)))));
     index.put(key, stats);
-    index.setRegisters(
-      key,
-      [],
-      lifetimesIn(fields).map(({ register }) => register),
-    );
+    const registers = lifetimesIn(fields).map(({ register }) => register);
+    index.setRegisters(key, [], registers);
     for (const { name } of live) index.setName(key, name, true);
   }
 
@@ -163,11 +155,8 @@ export class FieldIndexer implements FieldObserver {
     const before = this.#records.index!.registersOf(key, stats);
     const registers = [...before.filter(each => each !== register), ...(isLive ? [register] : [])];
     if (registers.length !== before.length) this.#records.index!.setRegisters(key, before, registers);
-    this.#setLifetimes(
-      key,
-      stats,
-      registers.map(each => this.#records.lifetimeAt(key, each)),
-    );
+    const lifetimes = registers.map(each => this.#records.lifetimeAt(key, each));
+    this.#setLifetimes(key, stats, lifetimes);
   }
 
   #setLifetimes(key: Buffer, stats: CollectionStats, lifetimes: readonly Lifetime[]): void {

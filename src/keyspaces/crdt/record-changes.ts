@@ -12,38 +12,26 @@ export interface RecordChange {
   readonly mutation: Mutation;
 }
 
+/** Sets or removes the expiry of a hash field, in the version that this node has. */
+export function fieldExpiryOf(fieldKey: Uint8Array, atMs: number): RecordChange {
+  return { key: fieldKey, mutation: { kind: 'expire', atMs, condition: 'always' } };
+}
+
 /** An observed remove: deletes the version that this node has. */
-export function deletionOf(fieldKey: Uint8Array, madeAtMs?: number): RecordChange {
-  const mutation = { kind: 'expire', atMs: DELETED, condition: 'always' } as const;
-  return { key: fieldKey, mutation: madeAtMs === undefined ? mutation : { ...mutation, madeAtMs } };
+export function deletionOf(fieldKey: Uint8Array): RecordChange {
+  return fieldExpiryOf(fieldKey, DELETED);
 }
 
 /** The caller checks the memory limit for the whole command. */
 export function writeOf(fieldKey: Uint8Array, value: Uint8Array, madeAtMs: number, expiry = NEVER): RecordChange {
-  return {
-    key: fieldKey,
-    mutation: { kind: 'set', value, expiry, condition: 'always', isAdmitted: true, madeAtMs },
-  };
+  return { key: fieldKey, mutation: { kind: 'set', value, expiry, condition: 'always', isAdmitted: true, madeAtMs } };
 }
 
-/** Sets or removes the expiry of a hash field, in the version that this node has. */
-export function fieldExpiryOf(fieldKey: Uint8Array, atMs: number, madeAtMs: number): RecordChange {
-  return { key: fieldKey, mutation: { kind: 'expire', atMs, condition: 'always', madeAtMs } };
-}
-
-/** The increment that takes the field from one number to another. Undefined if either is infinite. */
-export function incrementOf(
-  fieldKey: Uint8Array,
-  from: Uint8Array | undefined,
-  to: Uint8Array,
-  madeAtMs: number,
-): RecordChange | undefined {
+/** The increment that takes a value from one number to another. Undefined if either is infinite. */
+export function incrementOf(from: Uint8Array | undefined, to: Uint8Array, readAtMs: number): Mutation | undefined {
   const [before, after] = [from === undefined ? 0n : unitsIn(from), unitsIn(to)];
   if (before === undefined || after === undefined) return undefined;
-  return {
-    key: fieldKey,
-    mutation: { kind: 'add', amount: textOfUnits(after - before), isInteger: false, madeAtMs, readAtMs: madeAtMs },
-  };
+  return { kind: 'add', amount: textOfUnits(after - before), isInteger: false, readAtMs };
 }
 
 export function expiryChangeOf(key: Uint8Array, register: number, value: Buffer, madeAtMs: number): RecordChange {

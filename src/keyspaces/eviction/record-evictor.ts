@@ -122,7 +122,7 @@ export class RecordEvictor implements Eviction {
   /** Expired collections wait for all members before they are collected, but can be evicted at once. */
   #fitsWithoutExpired(): boolean {
     const { collections, policy } = this.#keyspace;
-    const expiredBytes = collections.records.index?.expiredBytes ?? 0;
+    const expiredBytes = collections.records.index?.expiredBytes.total ?? 0;
     return expiredBytes > 0 && this.#usedBytes() - expiredBytes < policy.maxMemoryBytes;
   }
 

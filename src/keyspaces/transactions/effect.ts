@@ -1,15 +1,5 @@
 import type { Outcome, OutcomeSink } from '../../storage/operations/outcome.ts';
-import type { RecordStore } from '../../storage/record-store.ts';
-import type { CrdtCollections } from '../crdt/crdt-collections.ts';
 import type { RecordChange } from '../crdt/record-changes.ts';
-import type { KeyspacePolicy } from '../policy.ts';
-
-/** The part of a keyspace that its transactions use. */
-export interface Replica {
-  readonly policy: KeyspacePolicy;
-  readonly store: RecordStore;
-  readonly collections: CrdtCollections;
-}
 
 /** How a keyspace wants the changes of a transaction. */
 export interface Rules {

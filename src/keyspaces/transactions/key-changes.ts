@@ -26,7 +26,7 @@ export function changesOfKey(
   if (typeof changes === 'string') return changes;
   const all = rules.deletesMissingFields ? withMissingFields(accessed, changes) : changes;
   if (!rules.repeatsDeletions || !accessed.history.isDeleted) return all;
-  return [...accessed.collections.records.deletedOf(accessed.state.key).map(key => deletionOf(key)), ...all];
+  return [...accessed.collections.records.deletedOf(accessed.state.key).map(deletionOf), ...all];
 }
 
 function differenceOf(
@@ -45,7 +45,7 @@ function differenceOf(
     );
   if (found?.type === 'string') {
     const heldAtMs = before === 'string' ? accessed.expiryAtMs : NEVER;
-    return ofKey(history.mutationsTo(found, state, heldAtMs, accessed.wallMs));
+    return ofKey(history.mutationsTo(found, heldAtMs, accessed.wallMs));
   }
   const isReplaced = edits?.isReplaced === true;
   const isOverwrite = isReplaced && accessed.mayBeOverwritten;

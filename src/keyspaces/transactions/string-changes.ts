@@ -5,7 +5,6 @@ import type { Mutation } from '../../storage/operations/mutation.ts';
 import type { LiveValue } from '../../storage/operations/outcome.ts';
 import { MAX_NUMBER_BYTES } from '../../storage/records/counter-crdt.ts';
 import { NEVER } from '../../storage/records/record.ts';
-import type { KeyState } from '../crdt/field-records.ts';
 import { incrementOf } from '../crdt/record-changes.ts';
 
 const INCREMENTS: ReadonlySet<string> = new Set(['incr', 'decr', 'incrby', 'decrby', 'incrbyfloat', 'increx']);
@@ -50,7 +49,7 @@ export class StringHistory {
    * @param heldAtMs the expiry that the key had.
    * @param wallMs the time at which it was read.
    */
-  mutationsTo(found: LiveValue, { key, nowMs }: KeyState, heldAtMs: number, wallMs: number): readonly Mutation[] {
+  mutationsTo(found: LiveValue, heldAtMs: number, wallMs: number): readonly Mutation[] {
     const { expiryAtMs } = found;
     const set = (value: Uint8Array): Mutation => ({ kind: 'set', value, expiry: expiryAtMs, condition: 'always' });
     const expire = (fromMs: number): readonly Mutation[] =>
@@ -63,9 +62,8 @@ export class StringHistory {
       if (!this.isOverwritten) return [raise, ...expire(heldAtMs)];
       if (this.#isCreated) return [{ kind: 'delete' }, raise, ...expire(NEVER)];
     }
-    const sum = this.isIncremented ? incrementOf(key, this.#base, value, nowMs)?.mutation : undefined;
-    if (sum?.kind !== 'add') return [set(value)];
-    const increment = { ...sum, readAtMs: wallMs };
+    const increment = this.isIncremented ? incrementOf(this.#base, value, wallMs) : undefined;
+    if (increment === undefined) return [set(value)];
     if (!this.isOverwritten) return [increment, ...expire(heldAtMs)];
     return this.#base === undefined ? [{ kind: 'delete' }, increment, ...expire(NEVER)] : [set(this.#base), increment];
   }

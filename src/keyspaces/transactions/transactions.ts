@@ -15,6 +15,7 @@ import { StoredValue } from '../../storage/operations/stored-value.ts';
 import { NO_RECORD } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { censusQueryOfScripts } from '../census-query.ts';
+import type { StringsAndCollections } from '../crdt/all-keys.ts';
 import { collectionTime } from '../crdt/crdt-collections.ts';
 import { pendingExpiryOf } from '../crdt/expiry-crdt.ts';
 import { MAX_RECORDS_OF_TRANSACTION } from '../crdt/limits.ts';
@@ -22,13 +23,16 @@ import { isPagedDump } from '../crdt/paged-dumps.ts';
 import { bytesAddedBy, deletionOf, type RecordChange } from '../crdt/record-changes.ts';
 import type { TransactionHost } from '../engine-host.ts';
 import { withDefaultExpiry } from '../eviction/default-ttl.ts';
+import type { KeyspacePolicy } from '../policy.ts';
 import { AccessedKey } from './accessed-key.ts';
-import { type Effect, plainEffect, type Replica, type Rules } from './effect.ts';
+import { type Effect, plainEffect, type Rules } from './effect.ts';
 import { changesOfKey } from './key-changes.ts';
 import { TOO_LARGE_TO_BE_ATOMIC, TOO_MANY_RECORDS } from './limit-errors.ts';
 import { Pacer } from './pacer.ts';
 import { Publisher } from './publisher.ts';
 import { type Run, TransactionRunner } from './transaction-runner.ts';
+
+type Replica = StringsAndCollections & { readonly policy: KeyspacePolicy };
 
 /** If one of these exceeds a limit, its client's node runs it key by key. */
 const RUN_KEY_BY_KEY: ReadonlySet<string | undefined> = new Set(['mset', 'del', 'unlink']);
@@ -151,7 +155,7 @@ export class Transactions {
     if (error !== undefined) return plainEffect({ status: 'refused', error });
     const resolved = asOf(resolveExpiry(mutation, before), wallMs);
     let changes = hasFields ? collections.changesFor(key, resolved, before, nowMs) : [{ key, mutation: resolved }];
-    if (repeats) changes = [...collections.records.deletedOf(key).map(field => deletionOf(field)), ...changes];
+    if (repeats) changes = [...collections.records.deletedOf(key).map(deletionOf), ...changes];
     if (policy.ttlMs) changes = withDefaultExpiry(changes, resolved, before, Math.floor(wallMs) + policy.ttlMs);
     return plainEffect(outcome, changes);
   }
@@ -209,15 +213,13 @@ export class Transactions {
       if (!key.mayHaveChanged || run.error !== undefined) continue;
       const ofKey = changesOfKey(key, run.edits.get(name), lastStamp + changes.length, rules);
       if (typeof ofKey === 'string') run.error = ofKey;
-      else if (ofKey.some(change => this.#lacksTotal(slot, change))) run.error = TOO_MANY_COUNTER_ACTORS.error;
       else
-        for (const { key: record, mutation } of ofKey) {
+        for (const change of ofKey) {
+          if (this.#lacksTotal(slot, change)) run.error = TOO_MANY_COUNTER_ACTORS.error;
           // Like a `SET`, a single command may be timestamped again to supersede what it has not read.
-          changes.push({
-            key: record,
-            mutation: { ...mutation, madeAtMs: key.state.nowMs, isFinal: call === undefined },
-          });
-          bytes += record.length + ('value' in mutation ? mutation.value.length : 0);
+          const mutation = { ...change.mutation, madeAtMs: key.state.nowMs, isFinal: call === undefined };
+          changes.push({ key: change.key, mutation });
+          bytes += change.key.length + ('value' in mutation ? mutation.value.length : 0);
         }
       if (changes.length > MAX_RECORDS_OF_TRANSACTION)
         run.error ??= call ? this.#replica.collections.refusalOfDeletions(changes.length) : TOO_MANY_RECORDS;
@@ -235,11 +237,8 @@ export class Transactions {
     this.#replica.collections.cache.evict();
   }
 
-  #effectOf(
-    { key, slot, commands, isMulti, census }: SlotTransaction,
-    run: Run,
-    changes: readonly RecordChange[],
-  ): Effect {
+  #effectOf(transaction: SlotTransaction, run: Run, changes: readonly RecordChange[]): Effect {
+    const { key, slot, commands, isMulti, census } = transaction;
     if (run.error !== undefined && !isMulti && RUN_KEY_BY_KEY.has(knownCommand(commands[0]!)?.name))
       run.error = TOO_LARGE_TO_BE_ATOMIC;
     let cancel: (() => void) | undefined;

@@ -13,6 +13,7 @@
 import type { ActorIndex, Actors } from '../../cluster/clocks/actors.ts';
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { compareDots, type Dot, EMPTY_VECTOR } from '../../cluster/clocks/vector-clock.ts';
+import { assert } from '../../lib/assert.ts';
 import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { DELETED, isSameDot, mergeRecords, type StoredRecord } from './record.ts';
@@ -187,21 +188,29 @@ function mergeFields(
   return { name: a.name, dot, value: value && winner.value, expiry, vector };
 }
 
-/** The field after a coordinator's own write, which supersedes the held version. */
-export function writtenField(
+/** Applies a coordinator's own write, which supersedes the held version. An undefined value is an observed remove. */
+export function changeField(
   actors: Actors,
-  held: MappedField | undefined,
+  fields: MappedField[],
   name: Buffer,
-  value: Buffer,
+  value: Buffer | undefined,
   dot: Dot,
-): MappedField {
-  const field = { name, dot, value, expiry: undefined, vector: EMPTY_VECTOR };
-  return held === undefined ? field : { ...field, vector: mergeRecords(actors, held, field).vector };
-}
-
-/** The field after a coordinator's own deletion: an observed remove. */
-export function deletedField({ name, dot, vector }: MappedField, deletion: Dot): MappedField {
-  return { name, dot, value: undefined, expiry: { dot: deletion, atMs: DELETED }, vector };
+): void {
+  const at = indexOfField(fields, name);
+  const held = fields[at];
+  if (value === undefined) {
+    assert(held !== undefined, 'Cannot delete a field: the map has no version of it');
+    fields[at] = { name, dot: held.dot, value, expiry: { dot, atMs: DELETED }, vector: held.vector };
+    return;
+  }
+  const written = { name, dot, value, expiry: undefined, vector: EMPTY_VECTOR };
+  const field = held === undefined ? written : { ...written, vector: mergeRecords(actors, held, written).vector };
+  if (held?.value !== undefined) fields[at] = field;
+  else {
+    // As in Redis, a field that is added again comes last.
+    if (held !== undefined) fields.splice(at, 1);
+    fields.push(field);
+  }
 }
 
 /** Whether the latest change of these fields is a deletion. */

@@ -26,12 +26,12 @@ describe.each([0, 2])('A flush in database %i that is followed by a write', db =
 
   it('visits none of the collections that it drops, and stops counting them at once', () => {
     const { keyspace, index, stamp } = filled();
-    expect(Math.min(index.expiringCount, index.deletedBytes, index.expiredBytes)).toBeGreaterThan(0);
+    expect(Math.min(index.expiringCount.total, index.deletedBytes.total, index.expiredBytes.total)).toBeGreaterThan(0);
     const read = vi.spyOn(CollectionStats, 'read');
     keyspace.store.flush(stamp);
     expect(read).not.toHaveBeenCalled();
     expect(sizesOf(keyspace)).toMatchObject({ keys: 1, expiring: 0 });
-    expect([index.deletedBytes, index.expiredBytes]).toEqual([0, 0]);
+    expect([index.deletedBytes.total, index.expiredBytes.total]).toEqual([0, 0]);
   });
 
   it('leaves their memory to be freed in the background', () => {

@@ -1,19 +1,16 @@
-import type { Actors } from '../../../cluster/clocks/actors.ts';
 import type { ClockGuard } from '../../../cluster/clocks/clock-guard.ts';
-import { type Dot, EMPTY_VECTOR } from '../../../cluster/clocks/vector-clock.ts';
-import { assert } from '../../../lib/assert.ts';
+import { EMPTY_VECTOR } from '../../../cluster/clocks/vector-clock.ts';
 import { clientKeyOf, fieldMapKeyOf, isFieldKey, nameIn } from '../../../lib/field-key.ts';
 import { asBuffer } from '../../../lib/own-bytes.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import type { Merge, Mutation } from '../../../storage/operations/mutation.ts';
 import {
-  deletedField,
+  changeField,
   encodeFieldMap,
   indexOfField,
   MAX_MAP_BYTES,
   MAX_MAPPED_FIELDS,
   type MappedField,
-  writtenField,
 } from '../../../storage/records/field-map.ts';
 import { DELETED, NEVER } from '../../../storage/records/record.ts';
 import { EXPIRY_NAME } from '../../crdt/field-names.ts';
@@ -146,26 +143,10 @@ export function nextVersion(
   const fields = [...held];
   for (const { key, mutation } of changes) {
     const dot = { actor: self, stamp: stamps.next(mutation.madeAtMs ?? clock.stampMs()) };
-    apply(actors, fields, asBuffer(nameIn(key)), mutation, dot);
+    const value = mutation.kind === 'set' ? asBuffer(mutation.value) : undefined;
+    changeField(actors, fields, asBuffer(nameIn(key)), value, dot);
   }
   const value = encodeFieldMap(actors, { fields, isPromoted: false });
   const dot = { actor: self, stamp: stamps.last };
   return { kind: 'merge', record: { dot, value, vector: EMPTY_VECTOR, expiry: undefined } };
-}
-
-function apply(actors: Actors, fields: MappedField[], name: Buffer, mutation: Mutation, dot: Dot): void {
-  const at = indexOfField(fields, name);
-  const held = fields[at];
-  if (mutation.kind !== 'set') {
-    assert(held !== undefined, 'Cannot delete a field: the map has no version of it');
-    fields[at] = deletedField(held, dot);
-    return;
-  }
-  const field = writtenField(actors, held, name, asBuffer(mutation.value), dot);
-  if (held?.value !== undefined) fields[at] = field;
-  else {
-    // As in Redis, a field that is added again comes last.
-    if (held !== undefined) fields.splice(at, 1);
-    fields.push(field);
-  }
 }
