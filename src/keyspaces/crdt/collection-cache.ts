@@ -54,8 +54,6 @@ export class CollectionCache {
   readonly dataset: Dataset;
   readonly executor: Executor;
   readonly edits = new EditRecorder();
-  /** Set by each lookup of a collection. */
-  wasUsed = false;
   readonly #host: CacheHost;
   readonly #reservation: Reservation;
   /** The collections that stay between commands, by `keyName` and the most recently used last. Each is complete. */
@@ -82,15 +80,16 @@ export class CollectionCache {
     return this.dataset.find(key);
   }
 
-  /** Whether the key is cached in this state, which counts as a use. @param name its `keyName`. */
-  has({ key, visible }: KeyState, name = keyName(key)): boolean {
-    this.wasUsed = true;
+  /** Whether the key is cached in this state, which counts as a use. */
+  has({ key, visible }: KeyState): boolean {
     const cached = this.dataset.sizeOf(key);
     // The sizes differ once a cached field has reached its own expiry.
     if (cached === undefined || cached.type !== visible.type || cached.size !== visible.size) return false;
+    // The order matters only when eviction is near, and the idle time only for a collection that is too large to stay.
+    if (this.#bytes <= this.#cachedLimit / 2) return true;
+    const name = keyName(key);
     if (this.#largest?.name === name) this.#largest.idleTicks = 0;
-    // The order matters only when eviction is near.
-    if (this.#bytes > this.#cachedLimit / 2 && this.#entries.delete(name)) this.#entries.add(name);
+    if (this.#entries.delete(name)) this.#entries.add(name);
     return true;
   }
 

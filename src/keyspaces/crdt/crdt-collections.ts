@@ -99,12 +99,13 @@ export class CrdtCollections implements FieldListener {
     return (index?.reservedBytes ?? 0) + (deadlines?.reservedBytes ?? 0) + (this.#cache?.reservedBytes ?? 0);
   }
 
-  /** Extends the store's last `lookAhead` to the index and the cache, if commands have used those since the one before. */
+  /** Extends the store's last `lookAhead` to the index and the cache, if a collection was used since the one before. */
   prefetch(): void {
-    if (!this.#cache?.wasUsed) return;
-    this.#cache.wasUsed = false;
-    this.records.index?.entries.prefetcher.follow(this.#store.prefetcher);
-    this.#cache.dataset.store.prefetcher.follow(this.#store.prefetcher);
+    const { index } = this.records;
+    if (!index?.wasUsed) return;
+    index.wasUsed = false;
+    index.entries.prefetcher.follow(this.#store.prefetcher);
+    this.#cache?.dataset.store.prefetcher.follow(this.#store.prefetcher);
   }
 
   /** Whether the key has field records, including tombstones. Called for every `SET`. */

@@ -38,6 +38,8 @@ export class FieldIndex implements CollectionRecords {
   readonly deletedBytes = new SlotTotal();
   /** Estimated bytes of expired fields that are not yet swept. */
   readonly expiredBytes = new SlotTotal();
+  /** Set when `statsOf` finds a key. */
+  wasUsed = false;
   readonly #names: Collections;
   /** The number (f64) of each expiry register of keys recreated after an expiry, so that no lookup scans the names. */
   readonly #registers: RecordStore;
@@ -63,7 +65,9 @@ export class FieldIndex implements CollectionRecords {
   /** Returns a copy; undefined if the key has no field records. */
   statsOf(key: Uint8Array): CollectionStats | undefined {
     const ref = this.#find(key);
-    return ref === NO_RECORD ? undefined : this.#statsAt(ref);
+    if (ref === NO_RECORD) return undefined;
+    this.wasUsed = true;
+    return this.#statsAt(ref);
   }
 
   /** The collection's hit counter. The key must have an entry. */

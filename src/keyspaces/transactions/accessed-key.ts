@@ -44,7 +44,7 @@ export class AccessedKey {
   #isKept: boolean;
 
   /** Puts a string into the cache. Of a collection that is not cached, `loadFields` must follow. */
-  constructor(store: RecordStore, collections: CrdtCollections, state: KeyState, name: string, wallMs: number) {
+  constructor(store: RecordStore, collections: CrdtCollections, state: KeyState, wallMs: number) {
     const { cache } = collections;
     const { key, nowMs, stats, visible } = state;
     const { ref } = store.seek(key);
@@ -56,7 +56,7 @@ export class AccessedKey {
     this.expiryAtMs = isString ? store.records.expiryAtMs(ref) : visible.type ? pendingExpiryOf(stats!, nowMs) : NEVER;
     const isCollection = !isString && visible.type !== undefined;
     if (isCollection) collections.records.index!.countHit(key);
-    this.#isKept = isCollection && cache.has(state, name);
+    this.#isKept = isCollection && cache.has(state);
     if (!this.#isKept) {
       cache.drop(key);
       if (isCollection) this.#part = { known: new Set(), unloaded: visible.size, placeholder: undefined };

@@ -49,8 +49,8 @@ const OTHER_SLOT = 'ERR Script attempted to access a non local key in a cluster 
 export interface Run {
   /** Encoded. */
   reply: Buffer;
-  /** By `keyName`, in the order of their first access. */
-  readonly keys: Map<string, AccessedKey>;
+  /** In the order of their first access. */
+  readonly keys: AccessedKey[];
   edits: ReadonlyMap<string, KeyEdits>;
   readonly publications: Publication[];
   /** The keys that its reading commands have found and missed. */
@@ -62,9 +62,11 @@ export interface Run {
 
 /** The run in progress. */
 interface OpenRun extends Run {
-  /** The key that determines the slot. */
-  first: Buffer | undefined;
-  readonly load: (key: Buffer, name: string) => AccessedKey;
+  /** The keys after the first, by `keyName`. Most runs have none, and a name costs as much as a lookup. */
+  laterKeys: Map<string, AccessedKey> | undefined;
+  /** The first key that the transaction declares. */
+  readonly declared: Buffer | undefined;
+  readonly load: (key: Buffer) => AccessedKey;
   /** The `keyName` of each copy. */
   readonly copied: ReadonlySet<string> | undefined;
   readonly census: Census | undefined;
@@ -154,13 +156,14 @@ export class TransactionRunner implements ChangeListener {
     const { executor, dataset, reply } = this.cache;
     const run: OpenRun = {
       reply: NO_BYTES,
-      keys: new Map(),
+      keys: [],
       edits: NO_EDITS,
       publications: [],
       hits: 0,
       misses: 0,
       error: undefined,
-      first: keys[0],
+      laterKeys: undefined,
+      declared: keys[0],
       load,
       copied: copies && new Set(copies.map(({ key }) => keyName(key))),
       census,
@@ -336,15 +339,18 @@ export class TransactionRunner implements ChangeListener {
   /** Undefined for a key of another slot. */
   #access(key: Buffer, isOfScript: boolean): AccessedKey | undefined {
     const run = this.#run!;
-    const name = keyName(key);
-    let accessed = run.keys.get(name);
-    if (accessed !== undefined) return accessed;
-    const own = isOfScript ? Buffer.from(key) : key;
-    run.first ??= own;
-    if (own !== run.first && slotOf(own) !== slotOf(run.first)) return undefined;
-    accessed = run.load(own, name);
-    run.keys.set(name, accessed);
+    const known = this.#accessed(key);
+    if (known !== undefined) return known;
+    const first = run.declared ?? run.keys[0]?.state.key ?? key;
+    if (key !== first && slotOf(key) !== slotOf(first)) return undefined;
+    const accessed = run.load(isOfScript ? Buffer.from(key) : key);
+    if (run.keys.push(accessed) > 1) run.laterKeys = (run.laterKeys ?? new Map()).set(keyName(key), accessed);
     return accessed;
+  }
+
+  #accessed(key: Buffer): AccessedKey | undefined {
+    const { keys, laterKeys } = this.#run!;
+    return keys[0]?.state.key.equals(key) ? keys[0] : laterKeys?.get(keyName(key));
   }
 
   #load(accessed: AccessedKey, call: Call & { readonly command: RegisteredCommand }): void {
@@ -357,7 +363,7 @@ export class TransactionRunner implements ChangeListener {
       const names = needsFields ? namesIn(call, type) : [];
       const bytes = accessed.bytesToLoad(names);
       if (this.#exceedsLimits(bytes)) return;
-      if (run.keys.size === 1) this.cache.makeRoom(bytes);
+      if (run.keys.length === 1) this.cache.makeRoom(bytes);
       const { dataset } = this.cache;
       const before = dataset.bytes;
       run.startBytes = Math.min(run.startBytes, before);
@@ -389,14 +395,14 @@ export class TransactionRunner implements ChangeListener {
     const bytes = this.#heldBytes + LOADED_COPIES * bytesToLoad;
     if (bytes > totalBytes) run.error ??= tooLittleMemory(bytes, totalBytes);
     if (this.cache.dataset.work.totalNs - run.startNs > MAX_WORK_NS) run.error ??= TOO_MUCH_WORK;
-    if (run.keys.size > MAX_KEYS_OF_TRANSACTION) run.error ??= TOO_MANY_KEYS;
+    if (run.keys.length > MAX_KEYS_OF_TRANSACTION) run.error ??= TOO_MANY_KEYS;
     return run.error !== undefined;
   }
 
   /** The edit recorder hears of what the commands on collections change. This notices everything else. */
   changed(_slot: number, key: Buffer, previous: ValueType | undefined, type: ValueType | undefined): void {
     const command = this.#command;
-    const accessed = command && this.#run!.keys.get(keyName(key));
+    const accessed = command && this.#accessed(key);
     if (command === undefined || accessed === undefined) return;
     if (command.definition.crdt && previous !== 'string' && type !== 'string') return;
     accessed.history.changed(command, type !== undefined);

@@ -5,6 +5,7 @@ import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import type { CensusQuery } from '../../commands/pubsub/census.ts';
 import { LEADERLESS_BYTE_COPIES } from '../../lib/copy-factors.ts';
 import { sha1Hex } from '../../lib/sha.ts';
+import { keyName } from '../../protocol/redis/key-limits.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { memoryErrorOf } from '../../protocol/resp/request-cost.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
@@ -90,7 +91,7 @@ export class Transactions {
     const run = this.#run(transaction, this.#host.clock.wallMs());
     this.#release(run, false);
     this.#host.countReads(run.hits, run.misses);
-    const [first] = run.keys.values();
+    const [first] = run.keys;
     if (first !== undefined) return first.state.key;
     const isAwaited = transaction.census !== undefined;
     this.#publisher.begin(run.publications, undefined, isAwaited, sink).sink.complete(outcomeOf(run));
@@ -196,8 +197,8 @@ export class Transactions {
   #run(transaction: Transaction & Pick<SlotTransaction, 'call'>, wallMs: number): Run {
     const { store, collections } = this.#replica;
     const nowMs = collectionTime(wallMs, this.#host.stamps);
-    const load = (key: Buffer, name: string): AccessedKey =>
-      new AccessedKey(store, collections, collections.stateOf(key, nowMs), name, wallMs);
+    const load = (key: Buffer): AccessedKey =>
+      new AccessedKey(store, collections, collections.stateOf(key, nowMs), wallMs);
     if (transaction.call === undefined)
       return this.pacer.charging(() => this.#runnerNow().run(transaction, wallMs, load));
     // A single command runs by the clock that expires its key. That of collections may be ahead.
@@ -209,9 +210,9 @@ export class Transactions {
   #changesOf({ slot, call }: SlotTransaction, run: Run, lastStamp: Stamp, rules: Rules): readonly RecordChange[] {
     const changes: RecordChange[] = [];
     let bytes = 0;
-    for (const [name, key] of run.keys) {
+    for (const key of run.keys) {
       if (!key.mayHaveChanged || run.error !== undefined) continue;
-      const ofKey = changesOfKey(key, run.edits.get(name), lastStamp + changes.length, rules);
+      const ofKey = changesOfKey(key, run.edits.get(keyName(key.state.key)), lastStamp + changes.length, rules);
       if (typeof ofKey === 'string') run.error = ofKey;
       else
         for (const change of ofKey) {
@@ -233,7 +234,8 @@ export class Transactions {
 
   /** @param isStored whether the records will have the run's changes. */
   #release({ keys, edits }: Run, isStored: boolean): void {
-    for (const [name, key] of keys) key.release(!key.mayHaveChanged || (isStored && !edits.get(name)?.isReplaced));
+    for (const key of keys)
+      key.release(!key.mayHaveChanged || (isStored && !edits.get(keyName(key.state.key))?.isReplaced));
     this.#replica.collections.cache.evict();
   }
 
@@ -246,7 +248,7 @@ export class Transactions {
       outcome: outcomeOf(run, key),
       changes,
       discard: () => {
-        for (const { mayHaveChanged, state } of run.keys.values())
+        for (const { mayHaveChanged, state } of run.keys)
           if (mayHaveChanged) this.#replica.collections.uncache(state.key);
         cancel?.();
       },
@@ -264,9 +266,8 @@ function outcomeOf({ reply, error, keys }: Run, first?: Uint8Array): Outcome {
   if (error !== undefined) return { status: 'refused', error };
   const otherKeys = [];
   let expiryAtMs = NEVER;
-  for (const accessed of keys.values())
-    if (first !== undefined && (accessed.state.key === first || accessed.state.key.equals(first)))
-      expiryAtMs = accessed.expiryAtMs;
+  for (const accessed of keys)
+    if (first !== undefined && accessed.state.key.equals(first)) expiryAtMs = accessed.expiryAtMs;
     else otherKeys.push(accessed.state.key);
   return otherKeys.length === 0
     ? { status: 'replied', reply, expiryAtMs }
@@ -278,7 +279,7 @@ function outcomeOf({ reply, error, keys }: Run, first?: Uint8Array): Outcome {
  * after it would outlive the others, so the transaction must run after the expiry instead.
  */
 function straddledExpiryOf({ keys }: Run, lastMs: number): number | undefined {
-  return [...keys.values()].find(
+  return keys.find(
     ({ mayHaveChanged, type, expiryAtMs }) =>
       mayHaveChanged && type !== 'string' && expiryAtMs !== NEVER && expiryAtMs <= lastMs,
   )?.expiryAtMs;

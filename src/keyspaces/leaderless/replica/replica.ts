@@ -131,8 +131,10 @@ export class Replica {
     const others: number[] = [];
     const prefetcher = keyspace?.store.prefetcher;
     for (let index = 0; index < keys.length; index++) {
-      if (index % MAX_EXPECTED === 0)
+      if (index % MAX_EXPECTED === 0) {
         prefetcher?.lookAhead(keys.slice(index, index + MAX_EXPECTED).map(each => each.key));
+        keyspace?.collections.prefetch();
+      }
       const read = keys[index]!;
       const slot = prefetcher?.slotOf(read.key) ?? slotOf(read.key);
       if (keyspace !== undefined && this.#holds(keyspace, slot, read, epoch)) keyspace.reads.record(slot);
