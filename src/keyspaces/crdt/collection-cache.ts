@@ -11,9 +11,9 @@ import { type Expiry, NEVER } from '../../storage/records/record.ts';
 import type { CrdtType } from '../../storage/records/value-type.ts';
 import { isExpiring } from '../../types/collections/interfaces.ts';
 import { Dataset } from '../../types/dataset/dataset.ts';
-import { EditRecorder, type FieldEdit, type KeyEdits } from './edit-recorder.ts';
 import { fieldIn, idOfName, NO_VALUE, nameOf, scoreIn, typeOfName, valueOfScore } from './field-names.ts';
 import type { KeyState } from './field-records.ts';
+import type { FieldEdit, KeyEdits } from './key-edits.ts';
 
 /** Limits what one command may store, such as `RESTORE` of a highly compressed payload. */
 export const MAX_STORED_BYTES = 1 << 30;
@@ -53,7 +53,6 @@ export class CollectionCache {
   readonly reply = new ReplyWriter(new BlockPool());
   readonly dataset: Dataset;
   readonly executor: Executor;
-  readonly edits = new EditRecorder();
   readonly #host: CacheHost;
   readonly #reservation: Reservation;
   /** The collections that stay between commands, by `keyName` and the most recently used last. Each is complete. */
@@ -67,7 +66,6 @@ export class CollectionCache {
     this.#host = host;
     this.#reservation = new Reservation(host.workingMemory, 'external');
     this.dataset = new Dataset(store.createEmpty(false));
-    this.dataset.listen(this.edits);
     this.dataset.shared.localRandom = host.random;
     this.executor = new Executor(this.dataset, this.reply, true);
   }

@@ -2,10 +2,10 @@ import { type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import type { ConflictJournal } from '../../storage/records/conflict-journal.ts';
 import { NEVER } from '../../storage/records/record.ts';
-import type { FieldEdit, KeyEdits } from './edit-recorder.ts';
 import { hasPassed, MAX_LIFETIMES, NO_EXPIRY, newestFirst, pendingExpiryOf, valueOfExpiry } from './expiry-crdt.ts';
 import { idOfName } from './field-names.ts';
 import { deadlineOf, type FieldRecords, isDue, type KeyState } from './field-records.ts';
+import type { FieldEdit, KeyEdits } from './key-edits.ts';
 import {
   FIELD_IS_TOO_LONG,
   KEY_IS_TOO_LONG,

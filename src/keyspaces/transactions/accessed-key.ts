@@ -8,6 +8,7 @@ import type { CrdtCollections } from '../crdt/crdt-collections.ts';
 import { pendingExpiryOf } from '../crdt/expiry-crdt.ts';
 import { idOfName, NO_VALUE, nameOf } from '../crdt/field-names.ts';
 import type { KeyState } from '../crdt/field-records.ts';
+import { KeyEdits } from '../crdt/key-edits.ts';
 import { StringHistory } from './string-changes.ts';
 
 /** A command on named fields loads the whole collection only up to this size. */
@@ -39,6 +40,7 @@ export class AccessedKey {
   mayHaveChanged = false;
   /** Whether a command may have overwritten or deleted the key as such. Removing all fields, as `SPOP` may, is neither. */
   mayBeOverwritten = false;
+  #edits: KeyEdits | undefined;
   #part: Part | undefined;
   /** Whether the cache has an entry for the whole collection. */
   #isKept: boolean;
@@ -70,6 +72,11 @@ export class AccessedKey {
 
   #loadExpiry(): void {
     if (this.expiryAtMs !== NEVER) this.collections.cache.dataset.expireAt(this.state.key, this.expiryAtMs);
+  }
+
+  get edits(): KeyEdits {
+    this.#edits ??= new KeyEdits(this.state.key);
+    return this.#edits;
   }
 
   /** The number of the collection's elements, with those that are not in the cache. */
@@ -129,11 +136,16 @@ export class AccessedKey {
     return count;
   }
 
-  /** Leaves the key in the cache only if that has the whole collection as the records will hold it. */
-  release(isCurrent: boolean): void {
+  /**
+   * Leaves the key in the cache only if that has the whole collection as the records will hold it.
+   *
+   * @param isStored whether the records will have the run's changes.
+   */
+  release(isStored: boolean): void {
     const { cache } = this.collections;
     const { key } = this.state;
     if (this.#isKept && !this.mayHaveChanged && this.expiryAtMs === NEVER) return;
+    const isCurrent = !this.mayHaveChanged || (isStored && !this.edits.isReplaced);
     const found = isCurrent && (this.#isKept || this.type === undefined) ? cache.find(key) : undefined;
     if (found === undefined || found.type === 'string' || found.type !== (this.type ?? found.type))
       return cache.drop(key);

@@ -1,8 +1,8 @@
 import { bulkIn, elementsIn, stringsIn } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { CollectionCache } from '../crdt/collection-cache.ts';
-import type { KeyEdits } from '../crdt/edit-recorder.ts';
 import { fieldIn, typeOfName } from '../crdt/field-names.ts';
+import type { KeyEdits } from '../crdt/key-edits.ts';
 
 /*
  * A transaction with copies leaves the changes to those keys to its client's node, as commands to run once it has

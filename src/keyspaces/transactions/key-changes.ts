@@ -2,7 +2,6 @@ import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import type { Mutation } from '../../storage/operations/mutation.ts';
 import { NEVER } from '../../storage/records/record.ts';
-import type { KeyEdits } from '../crdt/edit-recorder.ts';
 import { idOfName } from '../crdt/field-names.ts';
 import { NOTHING_VISIBLE } from '../crdt/field-records.ts';
 import { MAX_COLLECTION_KEY_BYTES } from '../crdt/limits.ts';
@@ -16,13 +15,8 @@ import type { Rules } from './effect.ts';
  * @param lastStamp the changes get the timestamps that follow it.
  * @returns an error if they exceed a limit.
  */
-export function changesOfKey(
-  accessed: AccessedKey,
-  edits: KeyEdits | undefined,
-  lastStamp: Stamp,
-  rules: Rules,
-): readonly RecordChange[] | string {
-  const changes = differenceOf(accessed, edits, lastStamp, rules);
+export function changesOfKey(accessed: AccessedKey, lastStamp: Stamp, rules: Rules): readonly RecordChange[] | string {
+  const changes = differenceOf(accessed, lastStamp, rules);
   if (typeof changes === 'string') return changes;
   const all = rules.deletesMissingFields ? withMissingFields(accessed, changes) : changes;
   if (!rules.repeatsDeletions || !accessed.history.isDeleted) return all;
@@ -31,11 +25,10 @@ export function changesOfKey(
 
 function differenceOf(
   accessed: AccessedKey,
-  edits: KeyEdits | undefined,
   lastStamp: Stamp,
   { deletesMissingKeys }: Rules,
 ): readonly RecordChange[] | string {
-  const { collections, state, type: before, history } = accessed;
+  const { collections, state, type: before, history, edits } = accessed;
   const { key, nowMs, visible } = state;
   const found = collections.cache.find(key);
   /** The first of the mutations also deletes the key's fields. */
@@ -47,14 +40,14 @@ function differenceOf(
     const heldAtMs = before === 'string' ? accessed.expiryAtMs : NEVER;
     return ofKey(history.mutationsTo(found, heldAtMs, accessed.wallMs));
   }
-  const isReplaced = edits?.isReplaced === true;
+  const { isReplaced } = edits;
   const isOverwrite = isReplaced && accessed.mayBeOverwritten;
   const leavesTombstone = history.isDeleted && deletesMissingKeys;
   if (found === undefined && (before === undefined ? leavesTombstone : isOverwrite)) return ofKey([{ kind: 'delete' }]);
   const isNew = isReplaced || before === undefined;
   const edited = {
     isReplaced,
-    edits: edits === undefined ? [] : collections.cache.editsOf(edits),
+    edits: collections.cache.editsOf(edits),
     size: accessed.size,
     isOverwrite,
     expiryAtMs: isNew || found?.expiryAtMs !== accessed.expiryAtMs ? found?.expiryAtMs : undefined,

@@ -18,11 +18,11 @@ import { DECLINED } from '../../scripting/direct/direct-handler.ts';
 import { Execution } from '../../scripting/scripts/execution.ts';
 import { Scripts } from '../../scripting/scripts/scripts.ts';
 import type { ValueType } from '../../storage/records/value-type.ts';
-import type { ChangeListener } from '../../types/dataset/changes.ts';
+import type { ChangeListener, ElementChange } from '../../types/dataset/changes.ts';
 import { CallerPermissions } from '../caller-permissions.ts';
 import { type CollectionCache, MAX_STORED_BYTES } from '../crdt/collection-cache.ts';
-import { type KeyEdits, NO_EDITS } from '../crdt/edit-recorder.ts';
 import { typeOfName } from '../crdt/field-names.ts';
+import { KeyEdits } from '../crdt/key-edits.ts';
 import {
   MAX_ELEMENTS_OF_COMMAND,
   MAX_KEYS_OF_TRANSACTION,
@@ -51,7 +51,6 @@ export interface Run {
   reply: Buffer;
   /** In the order of their first access. */
   readonly keys: AccessedKey[];
-  edits: ReadonlyMap<string, KeyEdits>;
   readonly publications: Publication[];
   /** The keys that its reading commands have found and missed. */
   hits: number;
@@ -67,8 +66,8 @@ interface OpenRun extends Run {
   /** The first key that the transaction declares. */
   readonly declared: Buffer | undefined;
   readonly load: (key: Buffer) => AccessedKey;
-  /** The `keyName` of each copy. */
-  readonly copied: ReadonlySet<string> | undefined;
+  /** The edits of each copy, by `keyName`. */
+  copied: ReadonlyMap<string, KeyEdits> | undefined;
   readonly census: Census | undefined;
   /** The cache's size and work at the start, without what the run has dropped from it. */
   startBytes: number;
@@ -157,7 +156,6 @@ export class TransactionRunner implements ChangeListener {
     const run: OpenRun = {
       reply: NO_BYTES,
       keys: [],
-      edits: NO_EDITS,
       publications: [],
       hits: 0,
       misses: 0,
@@ -165,7 +163,7 @@ export class TransactionRunner implements ChangeListener {
       laterKeys: undefined,
       declared: keys[0],
       load,
-      copied: copies && new Set(copies.map(({ key }) => keyName(key))),
+      copied: undefined,
       census,
       startBytes: dataset.bytes,
       startNs: dataset.work.totalNs,
@@ -181,7 +179,6 @@ export class TransactionRunner implements ChangeListener {
       if (copies !== undefined) this.#restore(copies);
       if (isMulti) reply.array(commands.length);
       for (const args of commands) if (run.error === undefined) this.#runToEnd(args);
-      run.edits = this.cache.edits.take();
       if (run.error === undefined) run.reply = copies ? this.#takeWithFollowUps() : reply.takeCopy();
       if (this.#execution.stepsLeft <= 0) run.error ??= TOO_MANY_STEPS;
       // Such a command may have reported edits that the executor has discarded.
@@ -189,7 +186,6 @@ export class TransactionRunner implements ChangeListener {
     } catch (error) {
       run.error = this.#host.commandFailed(this.#context.args, error);
       this.#abandon();
-      this.cache.edits.take();
     }
     for (const { key } of copies ?? []) this.cache.drop(key);
     const ns = Math.max(dataset.work.totalNs - run.startNs, COST.luaStep * (MAX_STEPS - this.#execution.stepsLeft));
@@ -208,14 +204,16 @@ export class TransactionRunner implements ChangeListener {
   }
 
   #restore(copies: readonly KeyCopy[]): void {
-    const { dataset, edits } = this.cache;
+    const { dataset } = this.cache;
+    const unedited = (): OpenRun['copied'] => new Map(copies.map(({ key }) => [keyName(key), new KeyEdits(key)]));
+    this.#run!.copied = unedited();
     for (const { key } of copies) this.cache.drop(key);
     this.#run!.startBytes = dataset.bytes;
     for (const { key, payload, expiryAtMs } of copies) {
       const args = argumentsOf('restore', key, expiryAtMs, payload, 'absttl');
       if (payload.length > 0) dataset.shared.withoutDefaultTtl(() => this.#replyTo(args));
     }
-    edits.take();
+    this.#run!.copied = unedited();
   }
 
   #isCopy(key: Buffer): boolean {
@@ -231,9 +229,8 @@ export class TransactionRunner implements ChangeListener {
   }
 
   #takeWithFollowUps(): Buffer {
-    const { edits } = this.#run!;
     const reply = this.cache.reply.takeCopy();
-    const ofCopies = [...edits.values()].filter(({ key }) => this.#isCopy(key));
+    const ofCopies = [...this.#run!.copied!.values()].filter(({ isReplaced, fields }) => isReplaced || fields.size > 0);
     const writes = followUpsOf(this.cache, ofCopies, args => this.#replyTo(args));
     return withFollowUps(this.cache.reply, writes, reply);
   }
@@ -399,7 +396,19 @@ export class TransactionRunner implements ChangeListener {
     return run.error !== undefined;
   }
 
-  /** The edit recorder hears of what the commands on collections change. This notices everything else. */
+  #editsOf(key: Buffer): KeyEdits | undefined {
+    return this.#accessed(key)?.edits ?? this.#run!.copied?.get(keyName(key));
+  }
+
+  replaced(key: Buffer): void {
+    this.#editsOf(key)?.replaced(false);
+  }
+
+  elementChanged(change: ElementChange): void {
+    this.#editsOf(change.key)?.add(change);
+  }
+
+  /** The two methods above hear of what the commands on collections change. This notices everything else. */
   changed(_slot: number, key: Buffer, previous: ValueType | undefined, type: ValueType | undefined): void {
     const command = this.#command;
     const accessed = command && this.#accessed(key);
@@ -408,7 +417,7 @@ export class TransactionRunner implements ChangeListener {
     accessed.history.changed(command, type !== undefined);
     accessed.dropUnloaded();
     const isCollection = type !== undefined && type !== 'string';
-    if (!isCollection) this.cache.edits.replaced(accessed.state.key, true);
+    if (!isCollection) accessed.edits.replaced(true);
   }
 }
 

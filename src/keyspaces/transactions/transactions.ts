@@ -5,7 +5,6 @@ import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import type { CensusQuery } from '../../commands/pubsub/census.ts';
 import { LEADERLESS_BYTE_COPIES } from '../../lib/copy-factors.ts';
 import { sha1Hex } from '../../lib/sha.ts';
-import { keyName } from '../../protocol/redis/key-limits.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { memoryErrorOf } from '../../protocol/resp/request-cost.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
@@ -212,7 +211,7 @@ export class Transactions {
     let bytes = 0;
     for (const key of run.keys) {
       if (!key.mayHaveChanged || run.error !== undefined) continue;
-      const ofKey = changesOfKey(key, run.edits.get(keyName(key.state.key)), lastStamp + changes.length, rules);
+      const ofKey = changesOfKey(key, lastStamp + changes.length, rules);
       if (typeof ofKey === 'string') run.error = ofKey;
       else
         for (const change of ofKey) {
@@ -232,10 +231,8 @@ export class Transactions {
     return run.error === undefined ? changes : [];
   }
 
-  /** @param isStored whether the records will have the run's changes. */
-  #release({ keys, edits }: Run, isStored: boolean): void {
-    for (const key of keys)
-      key.release(!key.mayHaveChanged || (isStored && !edits.get(keyName(key.state.key))?.isReplaced));
+  #release({ keys }: Run, isStored: boolean): void {
+    for (const key of keys) key.release(isStored);
     this.#replica.collections.cache.evict();
   }
 
