@@ -116,7 +116,7 @@ export class CollectionCache {
   evict(): void {
     if (this.#excessBytes <= 0) return;
     for (const name of this.#entries) {
-      this.drop(Buffer.from(name, 'latin1'));
+      this.drop(Buffer.from(name, 'latin1'), name);
       if (this.#excessBytes <= -EVICTION_BATCH_BYTES) return;
     }
   }
@@ -176,8 +176,16 @@ export class CollectionCache {
     collections.commit();
   }
 
-  drop(key: Buffer): void {
-    const name = keyName(key);
+  /** Follows a change of the records, if the key is cached. */
+  update(key: Buffer, fields: readonly CachedField[]): void {
+    const type = this.find(key)?.type;
+    if (type === undefined) return;
+    const ofType = fields.filter(({ name }) => typeOfName(name) === type);
+    this.put(key, ofType);
+    if (!this.dataset.has(key)) this.drop(key);
+  }
+
+  drop(key: Buffer, name = keyName(key)): void {
     if (this.#entries.delete(name)) this.#entryBytes -= ENTRY_BYTES + key.length;
     if (this.#largest?.name === name) this.#largest = undefined;
     this.dataset.remove(key);

@@ -16,7 +16,6 @@ import { CollectionChanges } from './collection-changes.ts';
 import { cutoffOf, obsoleteLifetimes, pendingExpiryOf, resolveLifetimes } from './expiry-crdt.ts';
 import { ALREADY_DUE } from './field-index.ts';
 import { FieldIndexer, type FieldListener } from './field-indexer.ts';
-import { typeOfName } from './field-names.ts';
 import { FieldRecords, type KeyState } from './field-records.ts';
 import { MAX_FIELDS, TOO_MANY_FIELDS, tooLittleMemory } from './limits.ts';
 import { PagedDumps } from './paged-dumps.ts';
@@ -247,9 +246,7 @@ export class CrdtCollections implements FieldListener {
   }
 
   fieldsChanged(key: Buffer, fields: readonly CachedField[]): void {
-    const type = this.#cache?.find(key)?.type;
-    const ofType = type && fields.filter(({ name }) => typeOfName(name) === type);
-    if (ofType !== undefined) this.cache.put(key, ofType);
+    this.#cache?.update(key, fields);
   }
 
   fieldsDropped(slot?: number): void {

@@ -60,7 +60,7 @@ export class AccessedKey {
     if (isCollection) collections.records.index!.countHit(key);
     this.#isKept = isCollection && cache.has(state);
     if (!this.#isKept) {
-      cache.drop(key);
+      if (cache.dataset.has(key)) cache.drop(key);
       if (isCollection) this.#part = { known: new Set(), unloaded: visible.size, placeholder: undefined };
     }
     if (isString) {
