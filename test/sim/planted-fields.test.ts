@@ -97,7 +97,7 @@ describe('the simulator catches within 50 seeds', () => {
     const { sweep } = CrdtCollections.prototype;
     const hasty: typeof sweep = function (this: CrdtCollections, key, knownUpToMs) {
       const step = sweep.call(this, key, knownUpToMs);
-      const registers = this.records.lifetimesOf(key, this.records.index?.statsOf(key));
+      const registers = this.records.lifetimesOf(key);
       if (step.changes.length === 0) return step;
       return { changes: registers.map(each => expiryDeletionOf(key, each)), deletes: 'expiry' };
     };

@@ -76,7 +76,7 @@ export class CollectionChanges {
     };
     const isExpired = stats !== undefined && hasPassed(stats.atMs, nowMs);
     if (!(isExpired || stats?.hasLifetimes)) return write(0);
-    const lifetimes = newestFirst(this.#records.lifetimesOf(key, stats));
+    const lifetimes = newestFirst(this.#records.lifetimesOf(key));
     if (!isExpired) return write(lifetimes[0]!.register, lifetimes[0]!.sinceMs);
     // The newest registers decide the cutoff, and the other side of a partition may still extend one of the oldest.
     return write(lifetimes.length < MAX_LIFETIMES ? nowMs : lifetimes[MAX_LIFETIMES / 2]!.register, nowMs);

@@ -210,7 +210,7 @@ export class CrdtCollections implements FieldListener {
     const { records } = this;
     const stats = records.index?.statsOf(key);
     if (!stats?.needsSweep) return NOTHING_TO_SWEEP;
-    const lifetimes = records.lifetimesOf(key, stats);
+    const lifetimes = records.lifetimesOf(key);
     const known = lifetimes.filter(({ sinceMs }) => sinceMs <= knownUpToMs);
     const latestCutoffMs =
       known.length === 0 ? Number.POSITIVE_INFINITY : cutoffOf(resolveLifetimes(known), knownUpToMs);

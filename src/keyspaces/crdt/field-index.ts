@@ -12,6 +12,8 @@ import { type CollectionRecords, Collections } from '../../types/collections/col
 import type { OpenCollection } from '../../types/collections/open-collection.ts';
 import { PageTable } from '../../types/collections/pages/page-table.ts';
 import { CollectionStats, STATS_BYTES } from './collection-stats.ts';
+import { EXPIRY_NAME, registerIn } from './field-names.ts';
+import { NamesByTime } from './names-by-time.ts';
 
 const NO_NAMES = Buffer.alloc(0);
 
@@ -41,25 +43,25 @@ export class FieldIndex implements CollectionRecords {
   /** Set when `statsOf` finds a key. */
   wasUsed = false;
   readonly #names: Collections;
-  /** The number (f64) of each expiry register of keys recreated after an expiry, so that no lookup scans the names. */
-  readonly #registers: RecordStore;
+  /** The expiry registers of keys that were recreated after an expiry, so that no lookup scans all names. */
+  readonly #registers: NamesByTime;
   readonly #actor: ActorIndex;
   #version = 0;
 
   /** @param store the keyspace's store. */
   constructor(store: RecordStore) {
     this.entries = store.createEmpty(false);
-    this.#registers = store.createEmpty(false);
+    this.#registers = new NamesByTime(store);
     this.#names = new Collections(this, new PageTable({ hashKey: store.hashKey }));
     this.#actor = store.actors.intern('index');
   }
 
   get usedBytes(): number {
-    return this.entries.memory.usedBytes + this.#registers.memory.usedBytes + this.#names.pages.usedBytes;
+    return this.entries.memory.usedBytes + this.#registers.usedBytes + this.#names.pages.usedBytes;
   }
 
   get reservedBytes(): number {
-    return this.entries.memory.reservedBytes + this.#registers.memory.reservedBytes + this.#names.pages.reservedBytes;
+    return this.entries.memory.reservedBytes + this.#registers.reservedBytes + this.#names.pages.reservedBytes;
   }
 
   /** Returns a copy; undefined if the key has no field records. */
@@ -87,23 +89,15 @@ export class FieldIndex implements CollectionRecords {
     return fieldKeys;
   }
 
-  /** The `register` of each of the key's live expiry registers. */
-  registersOf(key: Buffer, stats: CollectionStats): readonly number[] {
-    if (!stats.hasLifetimes) return stats.expiries === 0 ? [] : [0];
-    const bytes = this.#registers.records.valueView(
-      this.#registers.find(slotOf(key), this.#registers.hashOf(key), key),
-    );
-    return Array.from({ length: bytes.length / 8 }, (_, i) => bytes.readDoubleBE(8 * i));
+  /** The names that the key's live expiry registers may have. */
+  registersOf(key: Buffer): readonly Buffer[] {
+    return [EXPIRY_NAME, ...this.#registers.dueOf(key, Number.POSITIVE_INFINITY)];
   }
 
-  /** Replaces the list that `registersOf` has returned. The caller updates the stats. */
-  setRegisters(key: Buffer, before: readonly number[], registers: readonly number[]): void {
-    const [slot, hash] = [slotOf(key), this.#registers.hashOf(key)];
-    this.surplus.add(slot, registers.length - before.length);
-    if (registers.every(register => register === 0)) return void this.#registers.remove(slot, hash, key);
-    const bytes = Buffer.allocUnsafe(8 * registers.length);
-    for (const [i, register] of registers.entries()) bytes.writeDoubleBE(register, 8 * i);
-    this.#registers.putValue(slot, hash, key, bytes, ++this.#version, this.#actor, NEVER);
+  /** Call this when an expiry register comes to life or is deleted. The caller updates the stats. */
+  setRegister(key: Buffer, name: Buffer, isLive: boolean): void {
+    this.surplus.add(slotOf(key), isLive ? 1 : -1);
+    if (registerIn(name) > 0) this.#registers.set(key, name, isLive ? registerIn(name) : NEVER);
   }
 
   /** The key must have an entry. */
@@ -155,8 +149,8 @@ export class FieldIndex implements CollectionRecords {
       const names = this.#namesAt(ref);
       if (names.length > 0) this.#names.replaced(rangeOf(names), undefined);
     });
-    this.#registers.freeDropped(PER_TASK.records);
-    for (const store of [this.entries, this.#registers]) store.memory.compact(PER_TASK.records);
+    this.entries.memory.compact(PER_TASK.records);
+    this.#registers.compact();
     this.#names.pages.freeReleased(PER_TASK.records);
     this.#names.pages.compact(PER_TASK.records);
   }

@@ -9,11 +9,10 @@ import { type FieldMap, indexOfField, isSameField, type MappedField } from '../.
 import { NEVER } from '../../storage/records/record.ts';
 import type { CachedField } from './collection-cache.ts';
 import { CollectionStats, type LiveRecord } from './collection-stats.ts';
-import type { Lifetime } from './expiry-crdt.ts';
-import { FieldDeadlines } from './field-deadlines.ts';
 import { FieldIndex } from './field-index.ts';
-import { isExpiryName, registerIn } from './field-names.ts';
-import { type FieldRecords, isLive, type LiveField, lifetimesIn } from './field-records.ts';
+import { isExpiryName } from './field-names.ts';
+import { type FieldRecords, isLive, type LiveField } from './field-records.ts';
+import { NamesByTime } from './names-by-time.ts';
 
 /** Is notified synchronously when fields change. */
 export interface FieldListener {
@@ -78,16 +77,17 @@ export class FieldIndexer implements FieldObserver {
     const index = this.#records.index!;
     const before = this.#before;
     const after = ref === NO_RECORD ? undefined : this.#countedAt(hash, ref);
-    const live = after?.live;
     stats.records += (after === undefined ? 0 : 1) - (before === undefined ? 0 : 1);
     this.#count(key, stats, name, hash, before, after);
-    if (isExpiryName(name)) this.#expiryChanged(key, stats, registerIn(name), live !== undefined);
+    const [hadValue, hasValue] = [before?.live !== undefined, after?.live !== undefined];
+    if (isExpiryName(name) && hasValue !== hadValue) index.setRegister(key, name, hasValue);
+    if (isExpiryName(name)) this.#expiryChanged(key, stats);
     // The names are stored in the entry, which is created with the first record and removed with the last.
-    if (live === undefined && before?.live !== undefined) index.setName(key, name, false);
+    if (hadValue && !hasValue) index.setName(key, name, false);
     index.put(key, stats);
-    if (live !== undefined && before?.live === undefined) index.setName(key, name, true);
+    if (hasValue && !hadValue) index.setName(key, name, true);
     if (after?.atMs !== before?.atMs) {
-      this.#records.deadlines ??= new FieldDeadlines(this.#store);
+      this.#records.deadlines ??= new NamesByTime(this.#store);
       this.#records.deadlines.set(key, name, after?.atMs ?? NEVER);
     }
     this.#listener.fieldsChanged(key, [this.#shown(name, this.#records.liveAt(name, ref), stats)]);
@@ -114,7 +114,7 @@ export class FieldIndexer implements FieldObserver {
     if (after === undefined) for (const field of old) change(field.name, field, undefined);
     stats.isMap = after === undefined ? 0 : 1;
     stats.bytes = stats.isMap && !this.#store.records.isTombstone(ref) ? this.#store.records.bytesOf(ref) : 0;
-    if (changed.some(({ name }) => isExpiryName(name))) this.#setLifetimes(key, stats, lifetimesIn(fields));
+    if (changed.some(({ name }) => isExpiryName(name))) this.#expiryChanged(key, stats);
     this.#records.index!.put(key, stats);
     this.#listener.fieldsChanged(key, changed);
   }
@@ -131,8 +131,7 @@ export class FieldIndexer implements FieldObserver {
     stats.records += fields.length;
     stats.bytes = sum(live.map(({ name }) => this.#store.records.bytesOf(this.#records.find(fieldKeyOf(key, name)))));
     index.put(key, stats);
-    const registers = lifetimesIn(fields).map(({ register }) => register);
-    index.setRegisters(key, [], registers);
+    for (const { name } of live) if (isExpiryName(name)) index.setRegister(key, name, true);
     for (const { name } of live) index.setName(key, name, true);
   }
 
@@ -151,16 +150,8 @@ export class FieldIndexer implements FieldObserver {
     this.#records.setInBuckets(key, name, hash, after?.live?.digest);
   }
 
-  #expiryChanged(key: Buffer, stats: CollectionStats, register: number, isLive: boolean): void {
-    const before = this.#records.index!.registersOf(key, stats);
-    const registers = [...before.filter(each => each !== register), ...(isLive ? [register] : [])];
-    if (registers.length !== before.length) this.#records.index!.setRegisters(key, before, registers);
-    const lifetimes = registers.map(each => this.#records.lifetimeAt(key, each));
-    this.#setLifetimes(key, stats, lifetimes);
-  }
-
-  #setLifetimes(key: Buffer, stats: CollectionStats, lifetimes: readonly Lifetime[]): void {
-    stats.setLifetimes(lifetimes);
+  #expiryChanged(key: Buffer, stats: CollectionStats): void {
+    stats.setLifetimes(this.#records.lifetimesOf(key));
     this.#records.countExpired(key, stats, stats.hasPassed ? stats.atMs : stats.cutoffMs);
   }
 

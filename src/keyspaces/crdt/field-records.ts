@@ -12,9 +12,9 @@ import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
 import type { CollectionStats } from './collection-stats.ts';
 import { cutoffOf, hasPassed, type Lifetime, lifetimeIn } from './expiry-crdt.ts';
 import { FieldBuckets, MAX_BUCKETS } from './field-buckets.ts';
-import type { FieldDeadlines } from './field-deadlines.ts';
 import type { FieldIndex } from './field-index.ts';
-import { expiryNameOf, isExpiryName, registerIn, typeOfName } from './field-names.ts';
+import { isExpiryName, registerIn, typeOfName } from './field-names.ts';
+import type { NamesByTime } from './names-by-time.ts';
 
 /** A collection's record that is not a tombstone, on its own or in a field map. Valid until the store changes. */
 export interface LiveField {
@@ -65,7 +65,8 @@ const MAX_KEPT_BUCKET_BYTES = 16 << 20;
 export class FieldRecords {
   /** `FieldIndexer` creates and updates these two. Most keyspaces never have a field. */
   index: FieldIndex | undefined;
-  deadlines: FieldDeadlines | undefined;
+  /** The hash fields that expire. It finds those that are due, and not yet dropped, without visiting the others. */
+  deadlines: NamesByTime | undefined;
   readonly #store: RecordStore;
   /** By `keyName`, most recently used last. Replicas keep comparing a collection while several of them write to it. */
   readonly #buckets = new Map<string, FieldBuckets>();
@@ -119,16 +120,11 @@ export class FieldRecords {
   }
 
   /** The key's live expiry registers. */
-  lifetimesOf(key: Buffer, stats: CollectionStats | undefined): readonly Lifetime[] {
-    if (stats === undefined) return [];
-    if (stats.isMap) return lifetimesIn(this.#mapOf(key)!);
-    return this.index!.registersOf(key, stats).map(each => this.lifetimeAt(key, each));
-  }
-
-  lifetimeAt(key: Buffer, register: number): Lifetime {
-    const ref = this.find(fieldKeyOf(key, expiryNameOf(register)));
-    assert(ref !== NO_RECORD, 'Cannot read an expiry: the index lists a register that has no record');
-    return lifetimeIn(register, this.#store.records.valueView(ref), this.#store.records.stampOf(ref));
+  lifetimesOf(key: Buffer): readonly Lifetime[] {
+    const registers = this.#mapOf(key) ?? this.index!.registersOf(key).map(name => this.liveField(key, name));
+    return registers.flatMap(each =>
+      each?.value && isExpiryName(each.name) ? lifetimeIn(registerIn(each.name), each.value, each.dot.stamp) : [],
+    );
   }
 
   /** Up to `limit` matching fields. It reads the index a page at a time, and only until it has found them. */
@@ -273,11 +269,4 @@ export function isDue(field: LiveField, nowMs: number): boolean {
 
 export function isLive(field: MappedField | undefined): field is MappedField & LiveField {
   return field?.value !== undefined;
-}
-
-export function lifetimesIn(fields: readonly MappedField[]): readonly Lifetime[] {
-  return fields
-    .filter(isLive)
-    .filter(({ name }) => isExpiryName(name))
-    .map(({ name, value, dot }) => lifetimeIn(registerIn(name), value, dot.stamp));
 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { FieldDeadlines } from '../../../src/keyspaces/crdt/field-deadlines.ts';
+import { NamesByTime } from '../../../src/keyspaces/crdt/names-by-time.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { CrdtNodes, pairs, plain } from './crdt-nodes.ts';
@@ -91,7 +91,7 @@ describe.each([0, 1, 2])('A hash field that expires, in database %i,', db => {
 });
 
 it('An expired field is counted if only active expiry finds it', () => {
-  plant(FieldDeadlines.prototype, 'dueOf', { value: () => [] });
+  plant(NamesByTime.prototype, 'dueOf', { value: () => [] });
   expect(justAfterExpiry(0, 2, ['HLEN h'])).toEqual([':3']);
 });
 

@@ -6,11 +6,8 @@ import type { RecordStore } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { Dataset } from '../../types/dataset/dataset.ts';
 
-/**
- * A local index of the hash fields that expire: for each key, a sorted set of their names by time. It finds those that
- * are due and that active expiry has not dropped yet, without visiting the others.
- */
-export class FieldDeadlines {
+/** A local index of some records of collections: for each key, a sorted set of their names by a time. */
+export class NamesByTime {
   readonly #sets: Dataset;
   readonly #count = new SlotTotal();
 
@@ -19,7 +16,7 @@ export class FieldDeadlines {
     this.#sets = new Dataset(store.createEmpty(false));
   }
 
-  /** The number of fields in all keys. */
+  /** The number of names in all keys. */
   get count(): number {
     return this.#count.total;
   }
@@ -32,7 +29,7 @@ export class FieldDeadlines {
     return this.#sets.reservedBytes;
   }
 
-  /** @param atMs `NEVER` removes the field. */
+  /** @param atMs `NEVER` removes the name. */
   set(key: Buffer, name: Buffer, atMs: number): void {
     const names = this.#sets.collections.open(key, 'zset');
     const { size } = names;
@@ -42,14 +39,14 @@ export class FieldDeadlines {
     this.#sets.collections.commit();
   }
 
-  /** The earliest time of the key's fields; `NEVER` if none expires. */
+  /** The earliest time of the key's names; `NEVER` if it has none. */
   earliestOf(key: Buffer): number {
     let earliestMs = NEVER;
     this.#sets.collections.open(key, 'zset').visit(0, 1, (_, atMs) => (earliestMs = atMs));
     return earliestMs;
   }
 
-  /** The names of the key's fields whose time has come. */
+  /** The key's names whose time has come. */
   dueOf(key: Buffer, nowMs: number): readonly Buffer[] {
     const names = this.#sets.collections.open(key, 'zset');
     const due: Buffer[] = [];
