@@ -199,6 +199,7 @@ export class CollectionCache {
     // Replicated writes also make the cache grow.
     this.evict();
     this.dataset.compact();
+    // Prefetched keys that no command has used would keep their requests in memory.
     this.dataset.store.prefetcher.lookAhead([]);
     assert((this.#entries.size === 0) === (this.#entryBytes === 0), 'Cannot size the cache: it is miscounted');
     this.#reservation.resize(this.#bytes);

@@ -143,6 +143,7 @@ export class FieldIndex implements CollectionRecords {
 
   /** Frees memory incrementally. */
   compact(): void {
+    // Both hold keys, which are views of requests.
     this.entries.releaseCursor();
     this.entries.prefetcher.lookAhead([]);
     this.entries.freeDropped(PER_TASK.records, ref => {

@@ -119,6 +119,7 @@ export class FieldIndexer implements FieldObserver {
     this.#listener.fieldsChanged(key, changed);
   }
 
+  /** The field as the listener gets it. */
   #shown(name: Buffer, field: LiveField | undefined, { expiredBeforeMs }: CollectionStats): CachedField {
     return field === undefined || this.#records.hasExpired(field, expiredBeforeMs) ? { name, value: undefined } : field;
   }
@@ -131,8 +132,10 @@ export class FieldIndexer implements FieldObserver {
     stats.records += fields.length;
     stats.bytes = sum(live.map(({ name }) => this.#store.records.bytesOf(this.#records.find(fieldKeyOf(key, name)))));
     index.put(key, stats);
-    for (const { name } of live) if (isExpiryName(name)) index.setRegister(key, name, true);
-    for (const { name } of live) index.setName(key, name, true);
+    for (const { name } of live) {
+      index.setName(key, name, true);
+      if (isExpiryName(name)) index.setRegister(key, name, true);
+    }
   }
 
   #count(
