@@ -56,11 +56,11 @@ class Replica {
     return all;
   }
 
-  /** What commands, quorum reads and sessions see. */
+  /** What commands and quorum reads see. */
   get state(): unknown {
     const { stats, visible } = this.collections.stateOf(KEY, START_MS);
     const fields = this.collections.records.fieldsOf(KEY).map(({ name, value }) => `${name}=${value}`);
-    return { fields: fields.sort(), size: visible.size, digest: stats?.digestOfAll, keys: keysInSlot(this, SLOT) };
+    return { fields: fields.sort(), size: visible.size, digest: stats?.digest, keys: keysInSlot(this, SLOT) };
   }
 
   receive(messages: readonly Message[]): this {

@@ -35,8 +35,6 @@ export class CollectionStats implements KeyExpiry {
   zset = 0;
   digestLow = 0;
   digestHigh = 0;
-  /** The XOR of the low words of the tombstones' digests. */
-  deletedWord = 0;
   /** The number of live expiry registers; 2 stands for two or more. */
   expiries = 0;
   /** 1 if one of the registers belongs to a later lifetime than the first. */
@@ -73,12 +71,11 @@ export class CollectionStats implements KeyExpiry {
     stats.zset = WORDS[3]!;
     stats.digestLow = WORDS[4]!;
     stats.digestHigh = WORDS[5]!;
-    stats.deletedWord = WORDS[6]!;
+    stats.expired = WORDS[6]!;
     stats.expiries = WORDS[7]! & 3;
     stats.hasLifetimes = (WORDS[7]! >> 2) & 1;
     stats.hasPassed = (WORDS[7]! >> 3) & 1;
     stats.isMap = (WORDS[7]! >> 4) & 1;
-    stats.expired = WORDS[7]! >>> 5;
     stats.bytes = DOUBLES[0]!;
     stats.newest = DOUBLES[1]!;
     stats.lastWriteMs = DOUBLES[2]!;
@@ -103,9 +100,8 @@ export class CollectionStats implements KeyExpiry {
     WORDS[3] = this.zset;
     WORDS[4] = this.digestLow;
     WORDS[5] = this.digestHigh;
-    WORDS[6] = this.deletedWord;
-    WORDS[7] =
-      this.expiries | (this.hasLifetimes << 2) | (this.hasPassed << 3) | (this.isMap << 4) | (this.expired << 5);
+    WORDS[6] = this.expired;
+    WORDS[7] = this.expiries | (this.hasLifetimes << 2) | (this.hasPassed << 3) | (this.isMap << 4);
     DOUBLES[0] = this.bytes;
     DOUBLES[1] = this.newest;
     DOUBLES[2] = this.lastWriteMs;
@@ -123,11 +119,6 @@ export class CollectionStats implements KeyExpiry {
   /** The digest of the live records. Replicas with equal digests show the same contents. */
   get digest(): Digest {
     return [this.digestLow, this.digestHigh];
-  }
-
-  /** The digest including tombstones, which distinguishes a replica that deleted a field from one that never had it. */
-  get digestOfAll(): Digest {
-    return [this.digestLow, (this.digestHigh ^ this.deletedWord) >>> 0];
   }
 
   /** Whether the key counts for `DBSIZE`. Like a string, it counts until this node detects its expiry. */
@@ -169,11 +160,6 @@ export class CollectionStats implements KeyExpiry {
 
   remove(name: Uint8Array, record: LiveRecord): void {
     this.#count(name, record, -1);
-  }
-
-  /** Adds or removes a tombstone. */
-  toggleDeleted(digest: Digest): void {
-    this.deletedWord = (this.deletedWord ^ digest[0]) >>> 0;
   }
 
   /** @param lifetimes the live expiry registers. */

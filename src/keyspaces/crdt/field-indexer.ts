@@ -2,7 +2,6 @@ import { wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
 import { asBuffer } from '../../lib/own-bytes.ts';
 import { sum } from '../../lib/sum.ts';
-import type { Digest } from '../../storage/merkle/contribution.ts';
 import type { FieldObserver } from '../../storage/observers.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
 import { type FieldMap, indexOfField, isSameField, type MappedField } from '../../storage/records/field-map.ts';
@@ -24,10 +23,9 @@ export interface FieldListener {
   fieldsDropped(slot?: number): void;
 }
 
-/** What a field's version contributes to the stats, as a live field or as a tombstone. */
+/** What a field's version contributes to the stats. A tombstone contributes nothing. */
 interface CountedField {
   readonly live?: LiveRecord;
-  readonly deleted?: Digest;
   /** When a live field expires, if it does. */
   readonly atMs?: number | undefined;
 }
@@ -148,8 +146,6 @@ export class FieldIndexer implements FieldObserver {
   ): void {
     if (before?.live !== undefined) stats.remove(name, before.live);
     if (after?.live !== undefined) stats.add(name, after.live);
-    if (before?.deleted !== undefined) stats.toggleDeleted(before.deleted);
-    if (after?.deleted !== undefined) stats.toggleDeleted(after.deleted);
     this.#records.setInBuckets(key, name, hash, after?.live?.digest);
   }
 
@@ -175,14 +171,15 @@ export class FieldIndexer implements FieldObserver {
 
   #countedAt(hash: number, ref: RecordRef): CountedField {
     const { records, digests } = this.#store;
+    if (records.isTombstone(ref)) return {};
     const digest = digests.ofRecord(hash, ref);
-    if (records.isTombstone(ref)) return { deleted: digest };
     const live = { digest, bytes: records.bytesOf(ref), writeMs: wallMsOf(records.stampOf(ref)) };
     return { live, atMs: records.expiryAtMs(ref) || undefined };
   }
 
   #countedOf(hash: number, { dot, value, expiry }: MappedField): CountedField {
+    if (value === undefined) return {};
     const digest = this.#store.digests.ofVersion(hash, dot, expiry?.dot);
-    return value === undefined ? { deleted: digest } : { live: { digest, bytes: 0, writeMs: wallMsOf(dot.stamp) } };
+    return { live: { digest, bytes: 0, writeMs: wallMsOf(dot.stamp) } };
   }
 }
