@@ -7,8 +7,8 @@
  */
 export interface SessionState {
   /**
-   * Calls back within `session-timeout` with this database's part of a token; undefined if there is nothing to carry.
-   * Tokens pass through clients, so the part should be a few hundred bytes at most.
+   * Calls back within `request-timeout` with this database's part of a token; undefined if there is nothing to carry.
+   * Tokens pass through clients, so the part should be a kilobyte at most.
    */
   save(done: (part: Uint8Array | undefined) => void): void;
   /**

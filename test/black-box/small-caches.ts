@@ -25,7 +25,7 @@ const BOUNDS: readonly (readonly [name: string, usual: string, small: number])[]
   // The pools of the client port and of the bus
   ['OUTPUT_BLOCKS', '256', 4],
   ['SIDE_BLOCKS', '1024', 16],
-  ['MAX_FREE_SLABS', '32', 2],
+  ['MAX_IDLE_SLABS', '32', 2],
 ];
 
 /** The same for the bounds that are settings. */

@@ -72,7 +72,7 @@ export const SESSION: ConnectionCommand<ClusterPort> = {
   arity: -2,
   waitsForAll: true,
   summary: "Return a token for this connection's session, or resume the session of a token",
-  complexity: 'O(N) where N is the number of versions that not all replicas have yet',
+  complexity: 'O(N) where N is the number of slots that the session has used since its last token',
   run({ args, connection, reply, server }) {
     if (args.length > 3) return reply.error(wrongArity('coterie|session'));
     if (server.membership.cluster === undefined) return reply.errorBytes(notBootstrapped(server.membership));

@@ -4,9 +4,9 @@ import { assert } from '../../lib/assert.ts';
 export const BLOCK_BYTES = 65_536;
 
 /**
- * Memory blocks shared by reply writers, or by bus links. A writer owns a block from `acquire` to `release`, and holds none while it has
- * nothing pending. So ten thousand idle connections need no blocks, and active ones mostly reuse a block that is in the
- * CPU cache.
+ * Memory blocks shared by reply writers, or by bus links. A writer owns a block from `acquire` to `release`, and holds
+ * none while it has nothing pending. So ten thousand idle connections need no blocks, and active ones mostly reuse a
+ * block that is in the CPU cache.
  */
 export class BlockPool {
   readonly #idle: Buffer[] = [];
