@@ -125,7 +125,7 @@ export class TestSession {
       this.keyspaces.set(policy.db, keyspace);
       // The tests run only the fast path, which needs nothing else of the engine.
       const context = { clock, actors: new Actors() };
-      const engine = { context, coordinator: {} } as unknown as LeaderlessEngine;
+      const engine = { context } as unknown as LeaderlessEngine;
       const database = new LeaderlessDatabase(keyspace, engine);
       database.run = (operation, sink) => this.run(database, operation, sink);
       database.tryReadTentatively = () => false;

@@ -41,6 +41,7 @@ import type { Keyspace } from './keyspace/keyspace.ts';
 import type { ReplicationContext } from './keyspace/replication-context.ts';
 import type { Receivers } from './message-router.ts';
 import { LeaderlessSession } from './sessions/leaderless-session.ts';
+import type { VectorQueries } from './sessions/vector-queries.ts';
 import { keepLiveKeys } from './whole-keyspace/live-keys.ts';
 
 interface EngineParts
@@ -51,6 +52,7 @@ interface EngineParts
   readonly context: ReplicationContext;
   readonly hints: Hints;
   readonly catchUp: CatchUp;
+  readonly vectorQueries: VectorQueries;
 }
 
 /** An `eventual` or `quorum` keyspace as clients see it. */
@@ -99,10 +101,8 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
   }
 
   newSessionState(): LeaderlessSession | undefined {
-    const { context, coordinator } = this.#engine;
-    return this.#keyspace.hasSessions
-      ? new LeaderlessSession(context, this.#keyspace, coordinator.vectorQueries)
-      : undefined;
+    const { context, vectorQueries } = this.#engine;
+    return this.#keyspace.hasSessions ? new LeaderlessSession(context, this.#keyspace, vectorQueries) : undefined;
   }
 
   prefetch(keys: readonly (Buffer | undefined)[]): void {

@@ -50,6 +50,7 @@ import { LeaderlessStorage } from './persistence/leaderless-storage.ts';
 import { FutureEpochQueue } from './replica/future-epoch-queue.ts';
 import { Replica } from './replica/replica.ts';
 import { SlotVectors } from './sessions/slot-vectors.ts';
+import { VectorQueries } from './sessions/vector-queries.ts';
 import { CollectingReplica } from './tombstones/collecting-replica.ts';
 import { DeliveryBarrier } from './tombstones/delivery-barrier.ts';
 import { type CollectorOptions, TombstoneCollector } from './tombstones/tombstone-collector.ts';
@@ -88,6 +89,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   readonly firstOwners: FirstOwners;
   readonly coordinator: Coordinator;
   readonly antiEntropy: AntiEntropy;
+  readonly vectorQueries: VectorQueries;
   readonly catchUp: CatchUp;
   readonly hints: Hints;
   readonly fallback: FallbackReplica;
@@ -127,7 +129,9 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.fallback = new FallbackReplica(this.context, this.hints);
     this.catchUp = new CatchUp(this.context, (keyspace, peer) => this.antiEntropy.requestRound(keyspace, peer));
     this.firstOwners = new FirstOwners(this.context, this.catchUp, () => this.forwarder.routesChanged());
-    this.coordinator = new Coordinator(this.context, this.hints, {
+    this.antiEntropy = new AntiEntropy(this.context, options.antiEntropy, this.catchUp, log);
+    this.vectorQueries = new VectorQueries(this.context, this.antiEntropy);
+    this.coordinator = new Coordinator(this.context, this.hints, this.vectorQueries, {
       catchUp: this.catchUp,
       firstOwners: this.firstOwners,
       forward: (keyspace, operation, sink) => this.forwarder.forward(keyspace, operation, sink),
@@ -144,7 +148,6 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.#prematurelyExpired = keyspaces.map(
       keyspace => new PrematurelyExpired(this.context, keyspace, this.coordinator.reads),
     );
-    this.antiEntropy = new AntiEntropy(this.context, options.antiEntropy, this.catchUp, log);
     this.handoff = new OwnershipHandoff(this.context, this.antiEntropy);
     this.convergence = new ConvergenceCheck(this.context);
     this.lister = new KeyLister(this.context, (keyspace, operation, sink) =>
@@ -310,6 +313,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     for (const keyspace of this.keyspaces.values()) keyspace.updatePeerFreeBytes(this.context.peers);
     this.context.quarantine.tick(this.context.clock.monotonicMs(), held => this.#release(held));
     this.coordinator.tick();
+    this.vectorQueries.tick();
     this.forwardServer.tick();
     this.forwarder.tick();
     this.hints.tick();
@@ -359,7 +363,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   handOffWrites(): boolean {
     const servesOthers = this.firstOwners.isResigning || this.forwardServer.isServing;
     const isRepairing = this.antiEntropy.expediteRepairs(({ durability }) => !durability.isOnDisk);
-    return isRepairing || this.hintReplay.hasDeliverable || servesOthers;
+    return isRepairing || this.hintReplay.hasDeliverable || servesOthers || this.vectorQueries.handOver();
   }
 
   isHeldWithout(lost: Peer): boolean {

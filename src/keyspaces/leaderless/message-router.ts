@@ -55,6 +55,7 @@ import type { HintReplay } from './hinted-handoff/hint-replay.ts';
 import type { ReplicationContext } from './keyspace/replication-context.ts';
 import type { FutureEpochQueue } from './replica/future-epoch-queue.ts';
 import type { Replica } from './replica/replica.ts';
+import type { VectorQueries } from './sessions/vector-queries.ts';
 import type { CollectingReplica } from './tombstones/collecting-replica.ts';
 import type { DeliveryBarrier } from './tombstones/delivery-barrier.ts';
 import type { TombstoneCollector } from './tombstones/tombstone-collector.ts';
@@ -67,6 +68,7 @@ export interface Receivers {
   readonly context: ReplicationContext;
   readonly replica: Replica;
   readonly coordinator: Coordinator;
+  readonly vectorQueries: VectorQueries;
   readonly forwarder: Forwarder;
   readonly forwardServer: ForwardServer;
   readonly firstOwners: FirstOwners;
@@ -151,8 +153,8 @@ export class MessageRouter {
     this.#on(CompareFields, (from, request) => reads.comparisons.onCompare(from, request));
     this.#on(DifferingFields, (from, reply) => reads.comparisons.onDiffering(from, reply));
     this.#on(FallbackRequest, (from, request) => fallback.onRequest(from, request, slotOf(request.key)));
-    this.#on(VectorQuery, (from, query) => coordinator.vectorQueries.onQuery(from, query));
-    this.#on(VectorReply, (from, reply) => coordinator.vectorQueries.onReply(from, reply));
+    this.#on(VectorQuery, (from, query) => receivers.vectorQueries.onQuery(from, query));
+    this.#on(VectorReply, (from, reply) => receivers.vectorQueries.onReply(from, reply));
     this.#on(Claim, (from, claim) => firstOwners.onClaim(from, claim));
     this.#on(Heartbeat, (from, heartbeat) => firstOwners.onHeartbeat(from, heartbeat));
     this.#on(LargeValueNotice, (from, { answers, id, bytes }) => {

@@ -75,10 +75,14 @@ export class RecordCodec {
     return this.#read(input, false);
   }
 
-  writeDot(out: ByteWriter, actor: ActorIndex, stamp: Stamp): void {
+  writeActor(out: ByteWriter, actor: ActorIndex): void {
     const name = this.actors.encode(actor);
     out.u8(name.length);
     out.raw(name);
+  }
+
+  writeDot(out: ByteWriter, actor: ActorIndex, stamp: Stamp): void {
+    this.writeActor(out, actor);
     out.natural(stamp);
   }
 

@@ -1,3 +1,4 @@
+import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import type { ByteReader } from '../../lib/byte-reader.ts';
 import type { ByteWriter } from '../../lib/byte-writer.ts';
@@ -57,11 +58,37 @@ const slotOrEvery = checked(u16, slot => (slot > EVERY_SLOT ? `there is no slot 
 const slotVectors = list(u32, struct({ slot: slotOrEvery, vector }));
 export type VectorOfSlot = ValueOf<typeof slotVectors>[number];
 
-/** A keyspace's part of a session token. One of release 0.8.0 begins with a lower number than this type. */
-export const TokenPart = layout(0xff, slotVectors);
+const actor: Field<ActorIndex> = {
+  write: ({ out, records }, index) => records.writeActor(out, index),
+  read: (input, { actors }) => actors.read(input, input.u8()),
+};
+const entriesOfActor = struct({
+  actor,
+  entries: list(u16, struct({ slot: slotOrEvery, kind: word(ENTRY_KINDS), stamp })),
+});
+const entriesByActor = list(u16, entriesOfActor);
 
-/** Queries a replica for the entries that it cannot prove to have. */
-export const VectorQuery = layout(MessageType.vectorQuery, struct({ id: natural, db: u8, slots: slotVectors }));
+/**
+ * A keyspace's part of a session token, which names each actor once. It is read as one vector for each entry. A part of
+ * release 0.8.0 begins with a lower number than this type.
+ */
+export const TokenPart = layout<readonly VectorOfSlot[]>(0xff, {
+  write(draft, slots) {
+    const all = slots.flatMap(({ slot, vector }) => vector.map(entry => ({ slot, ...entry })));
+    const groups = [...Map.groupBy(all, ({ actor }) => actor)].map(([actor, entries]) => ({ actor, entries }));
+    entriesByActor.write(draft, groups);
+  },
+  read: (input, records) =>
+    entriesByActor
+      .read(input, records)
+      .flatMap(({ actor, entries }) => entries.map(({ slot, ...entry }) => ({ slot, vector: [{ actor, ...entry }] }))),
+});
+
+/** Queries a replica for the entries that it cannot prove to have. `isStopping` also asks it to merge from the sender. */
+export const VectorQuery = layout(
+  MessageType.vectorQuery,
+  struct({ id: natural, db: u8, isStopping: boolean, slots: slotVectors }),
+);
 export type VectorQuery = ValueOf<typeof VectorQuery>;
 
 const coverage = struct({

@@ -149,7 +149,8 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
   'reply to a run': () => forward.encodeReply({ id: 7, outcomes: [written] }, 0, [seen], true),
   'session forward': () => forward.encodeForward({ id: 7, actor: n1, epoch: 1, operations: [get], afterStamp: 8192 }),
   'session reply': () => forward.encodeReply({ id: 7, outcomes: [written] }, 0, [seen]),
-  'vector query': () => layouts.encode(VectorQuery, { id: 7, db: 0, slots: [{ slot, vector: seen }] }),
+  'vector query': () =>
+    layouts.encode(VectorQuery, { id: 7, db: 0, isStopping: false, slots: [{ slot, vector: seen }] }),
   'vector reply': () =>
     layouts.encode(VectorReply, { id: 7, holder: dot, slots: [{ missing: [], mayBeLost: false, state: 'complete' }] }),
   'forward of a call': () =>

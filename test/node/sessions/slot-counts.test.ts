@@ -2,9 +2,9 @@ import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { SlotCounts } from '../../../src/node/sessions/slot-counts.ts';
 
-it('counts like a map, with few slots and with many', () => {
+it('counts like a map, with few slots and with many', async () => {
   const step = fc.record({ slot: fc.nat(80), isAdded: fc.nat(2).map(n => n > 0) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 400, size: 'max' }), steps => {
       const counts = new SlotCounts();
       const model = new Map<number, number>();

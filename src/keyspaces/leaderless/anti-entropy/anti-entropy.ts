@@ -188,6 +188,13 @@ export class AntiEntropy {
     this.#scheduler.add(schedule);
   }
 
+  /** Merges what a former owner still has of a slot that this node owns. `ended` is called once. */
+  fetch(keyspace: Keyspace, peer: Peer, slot: number, ended: (isMerged: boolean) => void): void {
+    const schedule = new SyncSchedule(keyspace, peer, Uint16Array.of(slot), sent => ended(sent !== undefined));
+    schedule.isFetch = true;
+    this.#scheduler.add(schedule);
+  }
+
   /**
    * Opens a new round with every other replica of the keyspace.
    *
@@ -345,7 +352,12 @@ export class AntiEntropy {
     round.floor = schedule.keyspace.vectors.marks.nextFloor();
     if (isShared(schedule)) this.#catchUp.roundOpened(schedule.keyspace, schedule.peer);
     this.#context.counters.syncRounds++;
-    this.#sendOpening(schedule, round);
+    if (!schedule.isFetch) return this.#sendOpening(schedule, round);
+    // Pages need no state at the peer.
+    round.hasRoot = true;
+    round.partStarted(schedule.slots[0]!);
+    round.queueRange(rangeOf(schedule.slots, { start: 0, bits: SLOT_BITS }));
+    this.#pump(schedule, round);
   }
 
   #sendOpening({ keyspace, peer, slots, onOfferEnded }: SyncSchedule, round: SyncRound): void {
@@ -374,7 +386,7 @@ export class AntiEntropy {
     if (schedule.onOfferEnded !== undefined) {
       this.#scheduler.remove(schedule);
       this.#offerTimeouts.set(schedule.keyspace, schedule.timeouts);
-      return schedule.onOfferEnded(failure === undefined ? round?.sentSlots : undefined);
+      return schedule.onOfferEnded(failure === undefined && !round?.hasRejected ? round?.sentSlots : undefined);
     }
     if (failure === undefined && round?.peerIsComplete && !round.hasRejected)
       keyspace.vectors.mergedAll(peer, slots, round);
@@ -456,12 +468,12 @@ export class AntiEntropy {
     return blocks;
   }
 
-  #sendPage({ keyspace, peer, onOfferEnded }: SyncSchedule, round: SyncRound, range: HashRange): void {
+  #sendPage({ keyspace, peer, onOfferEnded, isFetch }: SyncSchedule, round: SyncRound, range: HashRange): void {
     const { slot, fromHash, lastHash } = range;
     const { toHash, entries } = describePage(keyspace.store, slot, fromHash, lastHash);
     round.pageSent(range, this.#context.clock.monotonicMs());
     const { epoch } = this.#context;
-    const isOffer = onOfferEnded !== undefined;
+    const isOffer = onOfferEnded !== undefined && !isFetch;
     const page = { round: round.id, epoch, db: keyspace.db, slot, fromHash, toHash, isOffer, entries };
     // If sent in order, the page's response also confirms that the records before it have arrived.
     const { send, sendOrdered } = this.#context;

@@ -109,10 +109,12 @@ export class SyncResponder {
   onPage(from: Peer, page: SyncPage): void {
     const keyspace = this.#context.keyspaces.get(page.db);
     if (keyspace === undefined || !isOfThisEpoch(this.#context, from, page.epoch)) return;
-    if (!keyspace.placement.isWrittenHere(page.slot)) return;
+    const isWrittenHere = keyspace.placement.isWrittenHere(page.slot);
+    if (page.isOffer && !isWrittenHere) return;
     const response = respondToPage(keyspace.store, page);
     // While this node's disk rejects writes, the same records would be sent in every round.
-    const reply = page.isOffer || keyspace.durability.refusal === undefined ? response : { ...response, wanted: [] };
+    const wantsRecords = page.isOffer || (isWrittenHere && keyspace.durability.refusal === undefined);
+    const reply = wantsRecords ? response : { ...response, wanted: [] };
     const valueBytes = reply.records.reduce((sum, { record }) => sum + (record.value?.length ?? 0), 0);
     announceLargeValue(this.#context, from, 'page', page.round, valueBytes);
     for (const record of reply.records) this.#context.counters.syncBytes += sizeOf(record);

@@ -14,8 +14,10 @@ export class SyncSchedule implements SyncPair {
   readonly keyspace: Keyspace;
   readonly peer: Peer;
   readonly slots: Uint16Array;
-  /** For an offer; undefined if both nodes hold the slots. */
+  /** For an offer or a fetch; undefined if both nodes hold the slots. */
   readonly onOfferEnded: OfferCallback | undefined;
+  /** Whether this node fetches one slot from a former owner: the reverse of an offer. */
+  isFetch = false;
   /** The due time of the next round, in monotonic ms, and a tie-breaker. Only `SyncScheduler` sets them. */
   dueMs = 0;
   order = 0;

@@ -24,7 +24,7 @@ import { refusalBySpace, SpaceWaits } from '../../space-waits.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
-import { VectorQueries } from '../sessions/vector-queries.ts';
+import type { VectorQueries } from '../sessions/vector-queries.ts';
 import { BulkWrites } from './bulk-writes.ts';
 import { MOVED } from './pending-read.ts';
 import { failureOf, ReadCoordinator } from './read-coordinator.ts';
@@ -41,8 +41,8 @@ export class Coordinator {
   readonly reads: ReadCoordinator;
   readonly replicator: Replicator;
   readonly writes: WriteCoordinator;
-  readonly vectorQueries: VectorQueries;
 
+  readonly #queries: VectorQueries;
   readonly #context: ReplicationContext;
   readonly #hints: Hints;
   readonly #parts: Routing;
@@ -51,7 +51,7 @@ export class Coordinator {
   readonly #spaceWaits = new SpaceWaits();
   readonly #transactions: TransactionCoordinator;
 
-  constructor(context: ReplicationContext, hints: Hints, parts: Routing) {
+  constructor(context: ReplicationContext, hints: Hints, queries: VectorQueries, parts: Routing) {
     this.#context = context;
     this.#hints = hints;
     this.#parts = parts;
@@ -59,7 +59,7 @@ export class Coordinator {
     this.replicator = new Replicator(context, hints, this.#window);
     this.writes = new WriteCoordinator(context, this.replicator, hints, this.#deleteHiddenFields);
     this.reads = new ReadCoordinator(context, this.writes, parts.firstOwners, parts.forward);
-    this.vectorQueries = new VectorQueries(context);
+    this.#queries = queries;
     this.#bulk = new BulkWrites(context, this.writes);
     const { reads, writes } = this;
     const stages = { reads, writes, bulk: this.#bulk, window: this.#window };
@@ -112,15 +112,7 @@ export class Coordinator {
     } else if (!keyspace.placement.ownsSlot(operation.slot)) {
       this.#coordinateAsFallback(keyspace, operation, sink);
     } else if (operation.witnesses === undefined && keyspace.vectors.mayBeStale(operation)) {
-      this.vectorQueries.findWitnesses(
-        keyspace,
-        { slot: operation.slot, vector: operation.session! },
-        sink,
-        witnesses => {
-          if (!this.#transactions.hasMoved(keyspace, operation, sink))
-            this.#run(keyspace, { ...operation, witnesses }, sink);
-        },
-      );
+      this.#runWithWitnesses(keyspace, operation, sink, true);
     } else if (operation.kind === 'read') {
       this.reads.readFor(keyspace, operation, sink);
     } else if (this.#window.isFull(keyspace, operation.slot) && sendsLargeValue(operation)) {
@@ -136,6 +128,20 @@ export class Coordinator {
     } else {
       this.#transactions.run(keyspace, operation, sink);
     }
+  }
+
+  /** @param mayRetry whether to look for other witnesses if one stops before it is read. */
+  #runWithWitnesses(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink, mayRetry: boolean): void {
+    const retrying = inFrontOf(sink, outcome => {
+      const isStale = outcome.status === 'refused' && outcome.error.startsWith('STALE');
+      if (!isStale) sink.complete(outcome);
+      else if (!this.#transactions.hasMoved(keyspace, operation, sink))
+        this.#runWithWitnesses(keyspace, operation, sink, false);
+    });
+    this.#queries.findWitnesses(keyspace, { slot: operation.slot, vector: operation.session! }, sink, witnesses => {
+      if (!this.#transactions.hasMoved(keyspace, operation, sink))
+        this.#run(keyspace, { ...operation, witnesses }, mayRetry ? retrying : sink);
+    });
   }
 
   /** Sets or deletes a string, whatever the key holds. */
@@ -213,7 +219,6 @@ export class Coordinator {
     this.#bulk.tick();
     this.#window.tick();
     this.#spaceWaits.tick();
-    this.vectorQueries.tick();
   }
 }
 

@@ -1,6 +1,7 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { dependsOnData, type KeyOperation } from '../../../commands/core/key-operation.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
+import { nodeOfActor } from '../../../lib/identifier.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { SlotSet } from '../../../protocol/redis/slot-set.ts';
 import { isFailure, type Outcome, type OutcomeSink } from '../../../storage/operations/outcome.ts';
@@ -12,6 +13,7 @@ import {
   NO_ENTRIES,
   newestStampIn,
   type SlotVector,
+  type VectorEntry,
 } from '../../../storage/records/slot-vector.ts';
 import type { SessionState } from '../../session-state.ts';
 import { decodeToken, encodeToken } from '../../wire/former-sessions.ts';
@@ -95,7 +97,8 @@ export class LeaderlessSession implements SessionState {
     const keyspace = this.#keyspace;
     const { slot } = operation;
     if (isFailure(outcome)) {
-      if (outcome.status === 'refused' && outcome.error.startsWith(LOST)) this.#acceptLoss(slot);
+      if (outcome.status === 'refused' && outcome.error.startsWith(LOST))
+        this.#acceptLoss(outcome.error.slice(LOST.length).split(', '));
       return;
     }
     const seen = outcome.seen ?? NO_ENTRIES;
@@ -106,13 +109,14 @@ export class LeaderlessSession implements SessionState {
     if (missing.length > 0) this.#add(slot, missing);
   }
 
-  /** From now on the session needs only what still exists. */
-  #acceptLoss(slot: number): void {
-    for (const each of [slot, EVERY_SLOT]) {
-      const vector = this.#vectors.get(each) ?? NO_ENTRIES;
-      const lost = vector.filter(({ kind }) => kind !== 'lag');
-      this.#remove(each, lost);
-      if (lost.length > 0) this.#join(each, [this.#lagOf(EVERY_NODE, lost)]);
+  /** From now on the session needs only what still exists of these nodes' data, in any slot. */
+  #acceptLoss(nodes: readonly string[]): void {
+    const isLost = ({ kind, actor }: VectorEntry): boolean =>
+      kind !== 'lag' && nodes.includes(nodeOfActor(this.#context.actors.nameOf(actor)));
+    for (const { slot, vector } of this.#list()) {
+      const lost = vector.filter(isLost);
+      this.#remove(slot, lost);
+      if (lost.length > 0) this.#join(slot, [this.#lagOf(EVERY_NODE, lost)]);
     }
   }
 
@@ -166,7 +170,9 @@ export class LeaderlessSession implements SessionState {
     const unconfirmed: (VectorOfSlot & { holders: readonly Answer[]; lagging: readonly Peer[] })[] = [];
     for (const [i, { slot, vector }] of requests.entries()) {
       const owners = [...answers[i]!];
-      const left = vector.filter(entry => owners.some(([, each]) => !each || includesEntry(each.missing, entry)));
+      const left = vector.filter(entry =>
+        owners.some(([peer, each]) => this.#concerns(entry, peer) && (!each || includesEntry(each.missing, entry))),
+      );
       const holders = owners.flatMap(([, each]) => (each?.missing.length === 0 ? each : []));
       const lagging = owners.flatMap(([peer, each]) => (each?.missing.length === 0 ? [] : peer));
       if (slot === EVERY_SLOT) forEverySlot = left;
@@ -180,6 +186,11 @@ export class LeaderlessSession implements SessionState {
     return forEverySlot.length === 0 ? exact : [...exact, { slot: EVERY_SLOT, vector: forEverySlot }];
   }
 
+  /** A lag ends when its own node has caught up, even while another is down. */
+  #concerns({ kind, actor }: VectorEntry, { name }: Peer): boolean {
+    return kind !== 'lag' || [name, EVERY_NODE].includes(this.#context.actors.nameOf(actor));
+  }
+
   /**
    * A vector for every slot that stands for that of one. Records on several owners survive any one of them, so only the
    * other owners are named. Otherwise the session must learn of a loss.
@@ -189,7 +200,7 @@ export class LeaderlessSession implements SessionState {
     return holders.length === 0 ? vector : [{ kind: 'holdings', ...holders[0]!.holder }];
   }
 
-  #lagOf(node: string, vector: SlotVector): SlotVector[number] {
+  #lagOf(node: string, vector: SlotVector): VectorEntry {
     return { kind: 'lag', actor: this.#context.actors.intern(node), stamp: newestStampIn(vector) };
   }
 

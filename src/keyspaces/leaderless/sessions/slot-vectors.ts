@@ -187,12 +187,14 @@ export class SlotVectors {
     if (actor === this.#context.self || stamp <= this.#keyspace.store.flushedUpTo) return true;
     if (kind === 'writes' && slot !== EVERY_SLOT && stamp <= this.#writesUpTo(slot, actor)) return true;
     if (stamp <= this.marks.markOf(actor, slot)) return true;
-    return stamp <= this.marks.floor && this.#isComplete(slot) && !this.marks.mayBeLost(entry);
+    const hasSurvivors = stamp <= this.marks.floor || this.marks.hasSuccessorOf(entry, slot);
+    return hasSurvivors && this.#isComplete(slot) && !this.marks.mayBeLost(entry);
   }
 
   readonly #isOwnLag = ({ kind, actor, stamp }: VectorEntry): boolean => {
     const { actors, here } = this.#context;
-    return kind === 'lag' && stamp > this.marks.floor && [here.name, EVERY_NODE].includes(actors.nameOf(actor));
+    if (kind !== 'lag' || ![here.name, EVERY_NODE].includes(actors.nameOf(actor))) return false;
+    return stamp > Math.max(this.marks.floor, this.marks.lowestMark);
   };
 
   #isComplete(slot: number): boolean {

@@ -65,6 +65,23 @@ export class SyncMarks {
     return NO_STAMP;
   }
 
+  /** The lowest mark of the other owners. */
+  get lowestMark(): Stamp {
+    return Math.min(...this.#owners.values().map(({ mark }) => mark?.stamp ?? NO_STAMP));
+  }
+
+  /**
+   * Whether this replica is, or has merged, a later process of the node. Such a process has what its predecessors had,
+   * except for losses, of which the rounds tell.
+   */
+  hasSuccessorOf({ actor, stamp }: Dot, slot: number): boolean {
+    const { actors, processes, here } = this.#context;
+    const node = nodeOfActor(actors.nameOf(actor));
+    if (node === here.name) return this.lowestMark > NO_STAMP;
+    const successor = processes.actorOf(node);
+    return successor !== undefined && stamp <= this.markOf(actors.intern(successor), slot);
+  }
+
   /** The peer, or by default every other owner, has all that this replica has up to this timestamp. */
   sharedUpTo(peer?: Peer): Stamp {
     if (this.#owners.size === 0) return Number.POSITIVE_INFINITY;
@@ -145,12 +162,14 @@ export class SyncMarks {
       this.#owners.set(peer, { ...before.get(peer), floor: NO_STAMP });
   }
 
-  /** This node's own loss begins at the other owners' floors, which stand still until it has rebuilt its slots. */
+  /** This node's own loss begins after what the other owners have. That stands still until it has rebuilt its slots. */
   #allLosses(): readonly Loss[] {
     const { hasLostData, rebuild } = this.#keyspace;
     if (!hasLostData || this.#hasRecordedOwnLoss) return this.#losses;
-    const floors = [...this.#owners.values()].map(({ report }) => report?.floor ?? NO_STAMP);
-    const own = this.#lossOf(this.#context.here.name, floors.length === 0 ? NO_STAMP : Math.min(...floors));
+    const kept = [...this.#owners.values()].map(({ report }) =>
+      Math.max(report?.floor ?? NO_STAMP, report?.merged?.stamp ?? NO_STAMP),
+    );
+    const own = this.#lossOf(this.#context.here.name, kept.length === 0 ? NO_STAMP : Math.min(...kept));
     if (rebuild.slotsLeft > 0) return [...this.#losses, own];
     this.#hasRecordedOwnLoss = true;
     this.#addLoss(own);

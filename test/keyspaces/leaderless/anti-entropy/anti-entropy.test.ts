@@ -43,7 +43,8 @@ describe('Anti-entropy', () => {
     const from1to2 = network.sent.filter(between('n1', 'n2'));
     expect(from1to2.map(message => message.type).sort()).toEqual(['syncOpen', 'syncRoot']);
     expect(network.sent).toHaveLength(12);
-    for (const { bytes } of network.sent) expect(bytes.length).toBeLessThan(40);
+    // The response also has two marks and a floor, for sessions.
+    for (const { type, bytes } of network.sent) expect(bytes.length).toBeLessThan(type === 'syncRoot' ? 80 : 40);
   });
 
   it('has not caught up while it has missed the rounds with a replica that is only suspect', () => {
