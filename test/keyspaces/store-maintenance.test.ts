@@ -1,15 +1,13 @@
 import { describe, expect, it, vi } from 'vitest';
-import { Actors } from '../../src/cluster/clocks/actors.ts';
 import { Placement } from '../../src/cluster/replica-placement/placement.ts';
-import { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
+import type { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { StoreMaintenance } from '../../src/keyspaces/store-maintenance.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
 import { workMeter } from '../../src/lib/time-slices.ts';
 import { SLOT_COUNT, slotOf } from '../../src/protocol/redis/slots.ts';
-import { RecordStore } from '../../src/storage/record-store.ts';
-import { ConflictJournal } from '../../src/storage/records/conflict-journal.ts';
 import { NEVER } from '../../src/storage/records/record.ts';
 import { SLOW } from '../support/long.ts';
+import { bareKeyspace } from './leaderless/keyspace/bare-keyspace.ts';
 import { namesTo, TestRings } from './leaderless/rings.ts';
 import { EVENTUAL } from './leaderless/test-network.ts';
 
@@ -18,21 +16,16 @@ const KEYS = 5000;
 
 /** A keyspace on a ring of `members`. Half of its keys have expired. */
 function keyspaceOf(members: number): Keyspace {
-  const actors = new Actors();
-  const store = new RecordStore({ actors, hashKey: [1, 2] });
-  const policy = { ...EVENTUAL, name: 'x' };
-  const actor = actors.intern('n1.1');
+  const placement = runAllSteps(Placement.make(new TestRings('n1').settled(namesTo(members)), 3));
+  const keyspace = bareKeyspace({ ...EVENTUAL, name: 'x' }, placement);
+  const { store } = keyspace;
+  const actor = store.actors.intern('n1.1');
   for (let i = 0; i < KEYS; i++) {
     const key = Buffer.from(`key:${i}`);
     const expiryAtMs = i % 2 === 0 ? NOW_MS - 1 : NOW_MS + 1000;
     store.putValue(slotOf(key), store.hashOf(key), key, key, i + 1, actor, expiryAtMs);
   }
-  return new Keyspace(
-    policy,
-    store,
-    runAllSteps(Placement.make(new TestRings('n1').settled(namesTo(members)), 3)),
-    new ConflictJournal(0),
-  );
+  return keyspace;
 }
 
 function tickUntilQuiet(keyspace: Keyspace): void {

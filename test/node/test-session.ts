@@ -6,10 +6,9 @@ import { CommandFailures } from '../../src/commands/core/command-failures.ts';
 import type { KeyOperation } from '../../src/commands/core/key-operation.ts';
 import type { Database } from '../../src/keyspaces/database.ts';
 import { KeyspaceEvents } from '../../src/keyspaces/keyspace-events.ts';
-import { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
+import type { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { LeaderlessDatabase } from '../../src/keyspaces/leaderless/leaderless-database.ts';
 import type { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engine.ts';
-import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
 import { WorkingMemory } from '../../src/lib/working-memory.ts';
 import { KeyTracking } from '../../src/node/feeds/key-tracking.ts';
@@ -27,9 +26,8 @@ import type { SessionEnvironment } from '../../src/node/sessions/session-environ
 import { SlowLog } from '../../src/node/sessions/slow-log.ts';
 import { BlockPool } from '../../src/protocol/resp/block-pool.ts';
 import type { Outcome, OutcomeSink } from '../../src/storage/operations/outcome.ts';
-import { RecordStore } from '../../src/storage/record-store.ts';
-import { ConflictJournal } from '../../src/storage/records/conflict-journal.ts';
 import { FakeServer } from '../commands/fake-server.ts';
+import { bareKeyspace } from '../keyspaces/leaderless/keyspace/bare-keyspace.ts';
 import { namesTo, TestRings } from '../keyspaces/leaderless/rings.ts';
 import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { executeAlone } from './execute-alone.ts';
@@ -121,7 +119,7 @@ export class TestSession {
   found(): void {
     const clock = { wallMs: () => WALL_MS };
     for (const policy of [EVENTUAL, QUORUM]) {
-      const keyspace = keyspaceOf(policy);
+      const keyspace = bareKeyspace(policy, PLACEMENT);
       this.keyspaces.set(policy.db, keyspace);
       // The tests run only the fast path, which needs nothing else of the engine.
       const context = { clock, actors: new Actors() };
@@ -150,13 +148,4 @@ export class TestSession {
   output(): string {
     return Buffer.concat(this.session.output.takeSegments()).toString('latin1');
   }
-}
-
-function keyspaceOf(policy: KeyspacePolicy): Keyspace {
-  return new Keyspace(
-    policy,
-    new RecordStore({ actors: new Actors(), hashKey: [1, 2] }),
-    PLACEMENT,
-    new ConflictJournal(0),
-  );
 }

@@ -1,4 +1,5 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 import { isLocalLevel, type ReplicaCount } from '../../lib/replica-count.ts';
 import { totalLength } from '../../lib/sum.ts';
 import { type Mutation, needsRead, withShiftedTtl } from '../../storage/operations/mutation.ts';
@@ -123,6 +124,10 @@ type CallTarget = Pick<SlotTransaction, 'db' | 'slot' | 'need' | 'readNeed' | 's
 /** Whether the operation can access no key but its `key`. */
 export function hasOneKey(operation: KeyOperation): boolean {
   return operation.kind !== 'transaction' || operation.call !== undefined;
+}
+
+export function isPastDeadline({ deadlineMs }: KeyOperation, clock: Clock): boolean {
+  return deadlineMs !== undefined && clock.wallMs() > deadlineMs;
 }
 
 /** Whether the operation may change its key. */

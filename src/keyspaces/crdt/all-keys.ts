@@ -31,6 +31,16 @@ export function sizesOf({ store, collections }: StringsAndCollections): {
   };
 }
 
+/** The memory that collecting all tombstones would free, including the index entries of deleted collections. */
+export function tombstoneBytesOf({ store, collections }: StringsAndCollections): number {
+  return store.memory.tombstoneBytes + (collections.records.index?.deletedBytes.total ?? 0);
+}
+
+export function hasLiveString(store: RecordStore, key: Uint8Array, wallMs: number): boolean {
+  const ref = store.find(slotOf(key), store.hashOf(key), key);
+  return ref !== NO_RECORD && store.records.isLive(ref, wallMs);
+}
+
 export function keysInSlot({ store, collections }: StringsAndCollections, slot: number): number {
   return store.accounts.keysIn(slot) - (collections.records.index?.surplus.of(slot) ?? 0);
 }
@@ -53,14 +63,12 @@ export function pageOfKeys(
   );
   if (entries === undefined) return strings;
   const others = pageOf(entries, from, limit, (_, slot) => isListed(slot));
-  const hasString = (key: Buffer): boolean => {
-    const ref = store.find(slotOf(key), store.hashOf(key), key);
-    return ref !== NO_RECORD && store.records.isLive(ref, nowMs);
-  };
+  const isCollection = (key: Buffer): boolean =>
+    !hasLiveString(store, key, nowMs) && collections.find(key, nowMs) !== undefined;
   const next = Math.min(strings.next, others.next);
   const positioned = [
     ...positionedIn(strings, next),
-    ...positionedIn(others, next).filter(({ key }) => !hasString(key) && collections.find(key, nowMs) !== undefined),
+    ...positionedIn(others, next).filter(({ key }) => isCollection(key)),
   ].sort((a, b) => a.position - b.position);
   return { keys: positioned.map(({ key }) => key), positions: positioned.map(({ position }) => position), next };
 }

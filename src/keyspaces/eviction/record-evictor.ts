@@ -4,12 +4,12 @@ import { fieldMapKeyOf, isFieldKey } from '../../lib/field-key.ts';
 import { PER_SLICE } from '../../lib/time-slices.ts';
 import { isVolatile } from '../../protocol/redis/eviction-policy.ts';
 import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
-import { NO_RECORD, type RecordStore } from '../../storage/record-store.ts';
-import { type StringsAndCollections, sizesOf } from '../crdt/all-keys.ts';
+import type { Outcome } from '../../storage/operations/outcome.ts';
+import type { RecordStore } from '../../storage/record-store.ts';
+import { hasLiveString, type StringsAndCollections, sizesOf, tombstoneBytesOf } from '../crdt/all-keys.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { evictionPolicyOf, type KeyspacePolicy, mayEvictByAge } from '../policy.ts';
-import { tombstoneBytesOf } from '../tombstone-limit.ts';
 import { keysFlushedBy, nextFlushStamp } from './age-cutoff.ts';
 import { CatchUp } from './catch-up.ts';
 import { ClockHand } from './clock-hand.ts';
@@ -19,14 +19,14 @@ import { liveRecordsOf, sourcesOf } from './record-sources.ts';
 export interface EvictedKeyspace extends StringsAndCollections {
   readonly policy: KeyspacePolicy;
   readonly durability: Durability;
+  readonly placement: { writersOf(slot: number): readonly Peer[] };
+  readonly writeRefusal: Outcome | undefined;
 }
 
 /** What an engine provides for eviction. */
 export interface EvictorPorts {
   /** All members, including this node. */
   peers(): readonly Peer[];
-  /** The nodes that store the slot. */
-  replicasOf(slot: number): readonly Peer[];
   /** Whether this node is still fetching the slot's records, after a ring change or a loss of data. */
   isFetching(slot: number): boolean;
   /** Whether this node may write to the keyspace now. */
@@ -141,7 +141,7 @@ export class RecordEvictor implements Eviction {
   }
 
   evictorsOf(slot: number): readonly Peer[] {
-    return this.#ports.replicasOf(slot);
+    return this.#keyspace.placement.writersOf(slot);
   }
 
   /** Whether tombstones should be collected without delay. */
@@ -238,8 +238,7 @@ export class RecordEvictor implements Eviction {
   }
 
   #mayWrite(): boolean {
-    const canTimestamp = this.#host.clock.cannotTimestampReason === undefined;
-    return canTimestamp && this.#keyspace.durability.refusal === undefined && this.#ports.mayWrite();
+    return this.#keyspace.writeRefusal === undefined && this.#ports.mayWrite();
   }
 
   #step(headroom: number): void {
@@ -275,7 +274,7 @@ export class RecordEvictor implements Eviction {
       const isString = source.store === keyspace.store;
       const all = liveRecordsOf(keyspace, key);
       // An expired string or the remains of a collection say nothing about the key that has taken their name.
-      const isReplaced = isString !== this.#hasLiveString(slot, key);
+      const isReplaced = isString !== hasLiveString(keyspace.store, key, this.#host.clock.wallMs());
       const records = isReplaced ? all.filter(recordKey => recordKey.equals(key) === isString) : all;
       this.#evict(slot, key, records);
       if (records.length === 0 || records.length < all.length) continue;
@@ -284,14 +283,8 @@ export class RecordEvictor implements Eviction {
     }
   }
 
-  #hasLiveString(slot: number, key: Buffer): boolean {
-    const { store } = this.#keyspace;
-    const ref = store.find(slot, store.hashOf(key), key);
-    return ref !== NO_RECORD && store.records.isLive(ref, this.#host.clock.wallMs());
-  }
-
   #isReplicaOf(slot: number): boolean {
-    return this.#ports.replicasOf(slot).includes(this.#host.self);
+    return this.evictorsOf(slot).includes(this.#host.self);
   }
 
   /** @param records the keys of the live records to delete. */
@@ -331,7 +324,7 @@ export class RecordEvictor implements Eviction {
       const slot = slotOf(key);
       if (evictLater !== undefined) evictLater(key);
       else if (mayWrite && this.#isReplicaOf(slot)) this.evictKey(key);
-      if (publishes && !isRevived && this.#ports.replicasOf(slot).find(({ alive }) => alive)?.isSelf)
+      if (publishes && !isRevived && this.evictorsOf(slot).find(({ alive }) => alive)?.isSelf)
         events.publish(policy.db, key, 'evicted');
     }
     this.evictedKeys += keys - sizesOf(this.#keyspace).keys;

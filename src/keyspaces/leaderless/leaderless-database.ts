@@ -7,7 +7,6 @@ import type { Clock } from '../../lib/ports/clock.ts';
 import type { ReplicaCount } from '../../lib/replica-count.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
-import type { KeyWatcher } from '../../storage/observers.ts';
 import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
 import type { Mutation } from '../../storage/operations/mutation.ts';
 import {
@@ -19,21 +18,10 @@ import {
 } from '../../storage/operations/outcome.ts';
 import { StoredValue } from '../../storage/operations/stored-value.ts';
 import { NEVER } from '../../storage/records/record.ts';
-import { keysInSlot, sizesOf } from '../crdt/all-keys.ts';
-import type { CrdtCollections } from '../crdt/crdt-collections.ts';
-import {
-  type ConvergenceResult,
-  describeEmpty,
-  type KeyedDatabase,
-  NEEDS_PEERS,
-  type TentativeReader,
-} from '../database.ts';
-import type { Durability } from '../durability.ts';
-import type { Eviction } from '../eviction/eviction.ts';
-import type { KeyspacePolicy } from '../policy.ts';
+import { type ConvergenceResult, type KeyedDatabase, NEEDS_PEERS, type TentativeReader } from '../database.ts';
+import { RecordDatabase } from '../record-database.ts';
 import type { Run, RunForwarder, Runs } from '../runs.ts';
 import { describeVersion } from '../stored-version.ts';
-import type { Transactions } from '../transactions/transactions.ts';
 import type { CatchUp } from './anti-entropy/catch-up.ts';
 import type { Route } from './coordinator/first-owners.ts';
 import type { Hints } from './hinted-handoff/hints.ts';
@@ -56,28 +44,15 @@ interface EngineParts
 }
 
 /** An `eventual` or `quorum` keyspace as clients see it. */
-export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
-  readonly policy: KeyspacePolicy;
-  readonly durability: Durability;
-  readonly collections: CrdtCollections;
-  readonly transactions: Transactions;
-  readonly #keyspace: Keyspace;
+export class LeaderlessDatabase extends RecordDatabase<Keyspace> implements KeyedDatabase, RunForwarder {
   readonly #engine: EngineParts;
   readonly #clock: Clock;
   readonly #found = new StoredValue();
 
   constructor(keyspace: Keyspace, engine: EngineParts) {
-    this.policy = keyspace.policy;
-    this.durability = keyspace.durability;
-    this.collections = keyspace.collections;
-    this.transactions = keyspace.transactions;
-    this.#keyspace = keyspace;
+    super(keyspace);
     this.#engine = engine;
     this.#clock = engine.context.clock;
-  }
-
-  get eviction(): Eviction {
-    return this.#keyspace.evictor;
   }
 
   get isCatchingUp(): boolean {
@@ -85,33 +60,24 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
   }
 
   get replicaCount(): number {
-    return this.#keyspace.placement.replicaCount;
+    return this.keyspace.placement.replicaCount;
   }
 
   get localReplicaCount(): number {
-    return this.#keyspace.placement.ownerCounts.local;
+    return this.keyspace.placement.ownerCounts.local;
   }
 
   replicasOf(slot: number): readonly Peer[] {
-    return this.#keyspace.placement.replicasOf(slot);
+    return this.keyspace.placement.replicasOf(slot);
   }
 
   fallbacksOf(slot: number): readonly Peer[] {
-    return this.policy.sloppy ? this.#keyspace.placement.fallbacksOf(slot) : [];
+    return this.policy.sloppy ? this.keyspace.placement.fallbacksOf(slot) : [];
   }
 
   newSessionState(): LeaderlessSession | undefined {
     const { context, vectorQueries } = this.#engine;
-    return this.#keyspace.hasSessions ? new LeaderlessSession(context, this.#keyspace, vectorQueries) : undefined;
-  }
-
-  prefetch(keys: readonly (Buffer | undefined)[]): void {
-    this.#keyspace.store.prefetcher.lookAhead(keys);
-    this.collections.prefetch();
-  }
-
-  slotOf(key: Buffer): number {
-    return this.#keyspace.store.prefetcher.slotOf(key);
+    return this.keyspace.hasSessions ? new LeaderlessSession(context, this.keyspace, vectorQueries) : undefined;
   }
 
   findHere(
@@ -120,7 +86,7 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
     need: number,
     state?: LeaderlessSession,
   ): LiveValue | undefined | typeof NEEDS_PEERS {
-    const keyspace = this.#keyspace;
+    const { keyspace } = this;
     if (need !== 1 || !keyspace.canReadLocally(slot) || keyspace.defersToPeers) return NEEDS_PEERS;
     const { store } = keyspace;
     const ref = store.find(slot, store.hashOf(key), key);
@@ -136,17 +102,17 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
   }
 
   executeHere(transaction: SlotTransaction, need: number, state?: LeaderlessSession): Outcome | undefined {
-    const keyspace = this.#keyspace;
+    const { keyspace } = this;
     const { slot, key } = transaction;
     if (need !== 1 || !keyspace.canReadLocally(slot) || keyspace.defersToPeers) return undefined;
     const { ref } = keyspace.store.seek(key);
     if (ref !== 0 || !keyspace.collections.has(slot, key)) return undefined;
     if (state?.mayRead(slot) === false) return undefined;
-    return this.transactions.read(transaction);
+    return keyspace.transactions.read(transaction);
   }
 
   tryReadTentatively(slot: number, key: Buffer, need: ReplicaCount, reader: TentativeReader): boolean {
-    const keyspace = this.#keyspace;
+    const { keyspace } = this;
     return (
       !keyspace.defersToPeers && this.#engine.coordinator.reads.batched.addTentative(keyspace, slot, key, need, reader)
     );
@@ -154,15 +120,15 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
 
   trySetLocally(slot: number, key: Buffer, value: Buffer, need: number, state?: LeaderlessSession): boolean {
     const { coordinator } = this.#engine;
-    if (need !== 1 || !coordinator.maySetAtOnce(this.#keyspace, slot, key, value)) return false;
-    const hash = this.#keyspace.store.hashOf(key);
-    coordinator.replicator.setLocally(this.#keyspace, slot, hash, key, value);
+    if (need !== 1 || !coordinator.maySetAtOnce(this.keyspace, slot, key, value)) return false;
+    const hash = this.keyspace.store.hashOf(key);
+    coordinator.replicator.setLocally(this.keyspace, slot, hash, key, value);
     state?.servedHere(slot);
     return true;
   }
 
   checkMemory(slots: Uint16Array, mutationOf: (index: number) => Mutation, reservedBytes: number): string | undefined {
-    const keyspace = this.#keyspace;
+    const { keyspace } = this;
     const { db, maxMemoryBytes } = this.policy;
     const hasDiskLimit = keyspace.leastDiskRoomBytes < Number.POSITIVE_INFINITY;
     if (maxMemoryBytes === 0 && keyspace.peersHaveMemoryFor(Number.MAX_VALUE) && !hasDiskLimit) return undefined;
@@ -176,7 +142,7 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
   }
 
   #checkDisks(slots: Uint16Array, bytes: ReadonlyMap<Peer, number>): string | undefined {
-    const keyspace = this.#keyspace;
+    const { keyspace } = this;
     if ([...bytes.values()].every(sum => sum < keyspace.leastDiskRoomBytes)) return undefined;
     // The connection's W may be lower than the policy's.
     for (const slot of new Set(slots)) {
@@ -193,7 +159,7 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
     for (let i = 0; i < slots.length; i++) {
       const mutation = mutationOf(i);
       if (mutation.kind !== 'set') continue;
-      const writers = this.#keyspace.placement.writersOf(slots[i]!);
+      const writers = this.keyspace.placement.writersOf(slots[i]!);
       byWriters.set(writers, (byWriters.get(writers) ?? 0) + mutation.value.length);
     }
     const byMember = new Map<Peer, number>();
@@ -203,7 +169,7 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
   }
 
   run(operation: KeyOperation, sink: OutcomeSink, state?: LeaderlessSession, runs?: Runs): void {
-    const keyspace = this.#keyspace;
+    const { keyspace } = this;
     const { forwarder, firstOwners } = this.#engine;
     const route = firstOwners.routeOf(keyspace, operation);
     const run = runs && (runs.runOf(this, operation.slot) ?? this.#runTo(route, operation, runs));
@@ -222,59 +188,48 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
   }
 
   forwardRun(run: Run): void {
-    this.#engine.forwarder.forwardRun(this.#keyspace, run);
+    this.#engine.forwarder.forwardRun(this.keyspace, run);
   }
 
-  describe(): ServerKeyspace {
-    const { placement, readNeed, writeNeed, rebuild } = this.#keyspace;
+  override describe(): ServerKeyspace {
+    const { placement, readNeed, writeNeed, rebuild } = this.keyspace;
     const mayHaveOldDefault =
       this.policy.policy === 'eventual' && this.#engine.context.clusterVersion() < SINCE.firstOwnerByDefault;
     return {
-      ...describeEmpty(this.policy),
+      ...super.describe(),
       ...(mayHaveOldDefault && { coordinator: 'any' }),
       ...(placement.hasRegions && { read: String(this.policy.read), write: String(this.policy.write) }),
       replicas: placement.replicaCount,
       readNeed,
       writeNeed,
-      durability: this.durability.mode,
-      ...sizesOf(this.#keyspace),
-      evictedKeys: this.eviction.evictedKeys,
       rebuildingSlots: rebuild.slotsLeft,
     };
   }
 
-  watch(watcher: KeyWatcher | undefined): void {
-    this.#keyspace.store.watcher = watcher;
-  }
-
-  keysInSlot(slot: number): number {
-    return keysInSlot(this.#keyspace, slot);
-  }
-
   listKeys(from: ScanPosition, limit: number, done: (page: KeyPage | Unavailable) => void, type?: string): void {
     const engine = this.#engine;
-    engine.lister.list(this.#keyspace, from, limit, page => {
+    engine.lister.list(this.keyspace, from, limit, page => {
       if (type === undefined || 'unavailable' in page) return done(page);
       const conclude = (kept: Pick<KeyPage, 'keys'> | Unavailable): void =>
         done('unavailable' in kept ? kept : { ...page, ...kept });
-      keepLiveKeys(this.#keyspace, page.keys, engine.forwarder.run.bind(engine.forwarder), conclude, type);
+      keepLiveKeys(this.keyspace, page.keys, engine.forwarder.run.bind(engine.forwarder), conclude, type);
     });
   }
 
   countKeys(done: (result: { readonly count: number } | Unavailable) => void): void {
-    this.#engine.keyCounter.count(this.#keyspace, done);
+    this.#engine.keyCounter.count(this.keyspace, done);
   }
 
   flush(sink: OutcomeSink): void {
-    this.#engine.flushes.flush(this.#keyspace, sink);
+    this.#engine.flushes.flush(this.keyspace, sink);
   }
 
   versionHere(key: Uint8Array, what: ExplainSubject): ReplicaVersion {
-    const { collections, conflicts, rebuild } = this.#keyspace;
+    const { collections, conflicts, rebuild } = this.keyspace;
     const { context, hints } = this.#engine;
     const slot = slotOf(key);
-    const store = hints.holdsFallbackRecords ? this.#keyspace.storeOf(slot) : this.#keyspace.store;
-    const owed = hints.peersOwed(this.#keyspace, slot, store.hashOf(key));
+    const store = hints.holdsFallbackRecords ? this.keyspace.storeOf(slot) : this.keyspace.store;
+    const owed = hints.peersOwed(this.keyspace, slot, store.hashOf(key));
     return {
       ...describeVersion({ store, collections, conflicts }, key, what, { ...context, self: context.here }),
       refilling: rebuild.isPending(slot),
@@ -283,10 +238,10 @@ export class LeaderlessDatabase implements KeyedDatabase, RunForwarder {
   }
 
   converged(done: (result: ConvergenceResult) => void): void {
-    this.#engine.convergence.run(this.#keyspace, done);
+    this.#engine.convergence.run(this.keyspace, done);
   }
 
   sync(done: (unavailable?: string) => void): void {
-    this.#engine.antiEntropy.sync(this.#keyspace, done);
+    this.#engine.antiEntropy.sync(this.keyspace, done);
   }
 }

@@ -1,5 +1,4 @@
 import { NO_STAMP } from '../../cluster/clocks/hybrid-clock.ts';
-import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { Placement } from '../../cluster/replica-placement/placement.ts';
 import type { Topology } from '../../cluster/topology/topology.ts';
@@ -8,16 +7,13 @@ import { assert } from '../../lib/assert.ts';
 import { clientKeyOf } from '../../lib/field-key.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { runAllSteps, type Steps } from '../../lib/steps.ts';
-import { RecordStore } from '../../storage/record-store.ts';
-import { ConflictJournal } from '../../storage/records/conflict-journal.ts';
 import type { Engine, EngineMembership, NextEpoch, ReplicaRepair, Sharding, TransferProgress } from '../engine.ts';
 import type { EngineHost, TransactionHost } from '../engine-host.ts';
 import type { EngineGauges, ReplicationLag } from '../engine-stats.ts';
 import type { EngineStorage, StoragePorts } from '../engine-storage.ts';
-import { RecordEvictor } from '../eviction/record-evictor.ts';
+import type { EvictorPorts } from '../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../policy.ts';
-import { StoreMaintenance } from '../store-maintenance.ts';
-import { Transactions } from '../transactions/transactions.ts';
+import { gaugesOf } from '../record-replica.ts';
 import { BatchMessages } from '../wire/batch-messages.ts';
 import { ForwardMessages } from '../wire/forward-messages.ts';
 import { LayoutCodec } from '../wire/layout.ts';
@@ -107,7 +103,6 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   readonly #futureEpoch = new FutureEpochQueue();
   readonly #router: MessageRouter;
   readonly #batchedWrites: BatchedWrites;
-  readonly #maintenance: readonly StoreMaintenance[];
   readonly #prematurelyExpired: readonly PrematurelyExpired[];
   readonly #host: EngineHost;
   /** The awaited members at the last call of `progress` on the current ring. */
@@ -117,7 +112,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
 
   constructor(options: LeaderlessOptions, host: TransactionHost, counters: ReplicationCounters) {
     this.#host = host;
-    const { clock, log } = host;
+    const { log } = host;
     this.keyspaces = makeKeyspaces(options, host);
     const records = new RecordCodec(host.actors);
     this.#batchedWrites = new BatchedWrites(host, peer => this.antiEntropy.syncSoon(peer));
@@ -139,12 +134,6 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.forwarder = new Forwarder(this.context, this.coordinator, this.firstOwners);
     this.forwardServer = new ForwardServer(this.context, this.coordinator, this.firstOwners, this.forwarder);
     const keyspaces = [...this.keyspaces.values()];
-    this.#maintenance = keyspaces.map(keyspace => {
-      const replicasOf = (slot: number): readonly Peer[] => keyspace.placement.replicasOf(slot);
-      const publisher = () => host.keyspaceEvents.publisherOfExpired(keyspace.policy.db, replicasOf);
-      const sweeper = new CollectionSweeper(this.context, keyspace, this.coordinator);
-      return new StoreMaintenance(keyspace, clock, publisher, sweeper.sweep);
-    });
     this.#prematurelyExpired = keyspaces.map(
       keyspace => new PrematurelyExpired(this.context, keyspace, this.coordinator.reads),
     );
@@ -171,18 +160,19 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.#router = new MessageRouter(this, this.#futureEpoch);
     for (const keyspace of keyspaces) {
       keyspace.vectors = new SlotVectors(this.context, keyspace);
-      keyspace.evictor = this.#makeEvictor(keyspace);
-      keyspace.transactions = new Transactions(keyspace, host);
+      keyspace.start(
+        this.#evictorPorts(keyspace),
+        new CollectionSweeper(this.context, keyspace, this.coordinator).sweep,
+      );
       keyspace.store.prefetcher.touchSlot = slot =>
         keyspace.placement.isWrittenHere(slot) ? keyspace.placement.writersOf(slot).length : 0;
     }
     this.databases = new Map(keyspaces.map(keyspace => [keyspace.db, new LeaderlessDatabase(keyspace, this)]));
   }
 
-  #makeEvictor(keyspace: Keyspace): RecordEvictor {
-    return new RecordEvictor(keyspace, this.#host, {
+  #evictorPorts(keyspace: Keyspace): EvictorPorts {
+    return {
       peers: () => this.context.peers,
-      replicasOf: slot => keyspace.placement.writersOf(slot),
       mayWrite: () => true,
       isFetching: slot => keyspace.rebuild.isPending(slot) || keyspace.pendingSlots.isPending(slot),
       caughtUpMs: () => this.antiEntropy.caughtUpMs(keyspace),
@@ -190,7 +180,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       isCollectionBlocked: () => this.collector.isBlocked,
       expire: (slot, keys) => this.coordinator.replicator.evict(keyspace, slot, keys),
       flush: upTo => this.flushes.flushUpTo(keyspace, upTo),
-    });
+    };
   }
 
   // Ring changes
@@ -325,7 +315,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.convergence.tick();
     this.flushes.tick();
     for (const polls of this.#polls) polls.tick();
-    for (const maintenance of this.#maintenance) maintenance.tick();
+    for (const { maintenance } of this.keyspaces.values()) maintenance.tick();
     for (const { evictor } of this.keyspaces.values()) evictor.tick();
     for (const prematurelyExpired of this.#prematurelyExpired) prematurelyExpired.tick();
   }
@@ -384,19 +374,14 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
 
   // For operators
 
-  gauges(): EngineGauges {
+  gauges(): Partial<EngineGauges> {
     const { quarantine } = this.context;
-    const keyspaces = [...this.keyspaces.values()];
-    const journals = keyspaces.map(({ conflicts }) => conflicts);
     return {
+      ...gaugesOf([...this.keyspaces.values()]),
       hintsPending: this.hints.size,
       hintsBytes: this.hints.byteLength,
       quarantined: quarantine.size,
       quarantineOverflowed: quarantine.overflowed,
-      conflicts: journals.reduce((sum, { addedCount }) => sum + addedCount, 0),
-      conflictsKept: journals.reduce((sum, { size }) => sum + size, 0),
-      conflictsBytes: journals.reduce((sum, { byteLength }) => sum + byteLength, 0),
-      expiredKeys: this.#maintenance.reduce((sum, { expiredCount }) => sum + expiredCount, 0),
     };
   }
 
@@ -471,18 +456,14 @@ function epochFields(
 /** Makes empty keyspaces, by database number. Those with the same N share their placement. */
 function makeKeyspaces(
   { keyspaces, conflictJournalBytes }: LeaderlessOptions,
-  host: EngineHost,
+  host: TransactionHost,
 ): ReadonlyMap<number, Keyspace> {
-  const { members, hashKey, actors, stamps } = host;
-  const nextDot = (): Dot => ({ actor: actors.intern(host.actor), stamp: stamps.next(0) });
   const placements = new Map<number | 'all', Placement>();
   const make = (policy: KeyspacePolicy): Keyspace => {
     const { replicas } = policy;
-    const placement = placements.get(replicas) ?? runAllSteps(Placement.make(members.rings, replicas));
+    const placement = placements.get(replicas) ?? runAllSteps(Placement.make(host.members.rings, replicas));
     placements.set(replicas, placement);
-    const conflicts = new ConflictJournal(conflictJournalBytes);
-    const store = new RecordStore({ actors, hashKey, conflicts, nextDot });
-    return new Keyspace(policy, store, placement, conflicts, host.durabilityOf(policy.durability), host);
+    return new Keyspace(policy, host, conflictJournalBytes, placement);
   };
   return new Map(keyspaces.map(policy => [policy.db, make(policy)]));
 }

@@ -2,6 +2,7 @@ import { stampAt, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
 import type { Unavailable } from '../../commands/core/context.ts';
 import {
+  isPastDeadline,
   isWrite,
   type KeyOperation,
   type SlotTransaction,
@@ -10,7 +11,6 @@ import {
 import type { ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-interfaces/replication.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
-import type { KeyWatcher } from '../../storage/observers.ts';
 import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
 import { bytesToAdmit, bytesToStore, type Mutation } from '../../storage/operations/mutation.ts';
 import {
@@ -20,25 +20,22 @@ import {
   OUT_OF_MEMORY,
   type Outcome,
   type OutcomeSink,
-  outOfMemoryOn,
   PAST_DEADLINE,
   WRITTEN,
 } from '../../storage/operations/outcome.ts';
-import { keysInSlot, pageOfKeys, sizesOf } from '../crdt/all-keys.ts';
-import type { CrdtCollections, SweepStep } from '../crdt/crdt-collections.ts';
+import { pageOfKeys, sizesOf } from '../crdt/all-keys.ts';
+import type { SweepStep } from '../crdt/crdt-collections.ts';
 import type { Sweep } from '../crdt/expired-collections.ts';
 import { bytesAddedBy, deletionOf } from '../crdt/record-changes.ts';
-import { type ConvergenceResult, describeEmpty, type KeyedDatabase, NEEDS_PEERS } from '../database.ts';
-import type { Durability } from '../durability.ts';
+import { type ConvergenceResult, type KeyedDatabase, NEEDS_PEERS } from '../database.ts';
 import type { NextEpoch } from '../engine.ts';
 import type { EngineHost, TransactionHost } from '../engine-host.ts';
-import { RecordEvictor } from '../eviction/record-evictor.ts';
+import type { EvictorPorts } from '../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { evictionPolicyOf } from '../policy.ts';
-import { AwaitsSpace, awaitsSpace, refusalBySpace, refusalOfRewrites } from '../space-waits.ts';
-import { StoreMaintenance } from '../store-maintenance.ts';
+import { RecordDatabase } from '../record-database.ts';
+import { AwaitsSpace, awaitsSpace, refusalOfRewrites } from '../space-waits.ts';
 import { describeVersion } from '../stored-version.ts';
-import { Transactions } from '../transactions/transactions.ts';
 import { Absence } from './absence.ts';
 import { Comparison } from './comparison.ts';
 import { type DeltaLimits, deltaLimits, stagedBytesOf } from './delta-limits.ts';
@@ -47,7 +44,7 @@ import { DigestCheck } from './digest-check.ts';
 import { Gossip } from './gossip.ts';
 import { MergeLock } from './merge-lock.ts';
 import type { MirrorMessage, MirrorMessages } from './messages.ts';
-import { MirrorKeyspace } from './mirror-keyspace.ts';
+import { MirrorKeyspace, placementOnAll } from './mirror-keyspace.ts';
 import { MirrorSession } from './mirror-session.ts';
 import { Stability } from './stability.ts';
 import { StableTombstones } from './stable-tombstones.ts';
@@ -71,24 +68,17 @@ export interface MirrorOptions {
 }
 
 /** A `mirror` keyspace: every node stores every key and serves it locally. Gossip replicates the writes. */
-export class MirrorDatabase implements KeyedDatabase {
+export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements KeyedDatabase {
   readonly isCausal = true;
-  readonly policy: KeyspacePolicy;
-  readonly durability: Durability;
-  readonly keyspace: MirrorKeyspace;
-  readonly collections: CrdtCollections;
-  readonly transactions: Transactions;
   readonly gossip: Gossip;
   readonly digestCheck: DigestCheck;
   readonly departure: Departure;
   readonly absence: Absence;
-  readonly eviction: RecordEvictor;
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
   readonly #stability: Stability;
   readonly #comparison: Comparison;
   readonly #tombstones: StableTombstones;
-  readonly maintenance: StoreMaintenance;
   readonly #waiting: WaitingOperations;
   readonly #tokens: WaitingTokens;
   readonly #lock: MergeLock;
@@ -96,17 +86,13 @@ export class MirrorDatabase implements KeyedDatabase {
   /** The size of a write that waits for the disk to reclaim space, and with it all later ones; otherwise 0. */
   #awaitedBytes = 0;
   #members: NextEpoch['members'];
-  /** The least free memory that any other member has reported. */
-  #minFreeBytesElsewhere = Number.POSITIVE_INFINITY;
 
   constructor(policy: KeyspacePolicy, host: TransactionHost, messages: MirrorMessages, options: MirrorOptions) {
-    this.policy = policy;
+    super(new MirrorKeyspace(policy, host, options.conflictJournalBytes, options.mirrorSliceUnits));
     this.#host = host;
     this.#messages = messages;
     this.#members = host.members;
     this.#lock = new MergeLock(host);
-    this.keyspace = new MirrorKeyspace(policy, host, options.conflictJournalBytes, options.mirrorSliceUnits);
-    this.durability = this.keyspace.durability;
     const limits = (): DeltaLimits =>
       deltaLimits(options.mirrorStagingBytes ?? stagedBytesOf(host.workingMemory.limits));
     this.gossip = new Gossip(this.keyspace, host, messages, limits, this.#lock);
@@ -115,18 +101,16 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#stability = new Stability(this.keyspace, host, this.gossip, this.#lock);
     this.#comparison = new Comparison(this.keyspace, host, this.gossip, this.#lock.clock);
     this.#tombstones = new StableTombstones(this.keyspace, this.#stability, host.clock);
-    const { store, collections, durability } = this.keyspace;
-    this.collections = collections;
-    this.transactions = new Transactions(this.keyspace, host);
-    this.maintenance = new StoreMaintenance(
-      { store, collections, durability, placement: this },
-      host.clock,
-      () => host.keyspaceEvents.publisherOfExpired(policy.db, () => this.#peers()),
-      key => this.#sweep(key),
-    );
-    this.eviction = new RecordEvictor(this.keyspace, host, {
+    this.keyspace.start(this.#evictorPorts(), key => this.#sweep(key));
+    this.departure = new Departure(this.keyspace, this.gossip, this.#stability, options.requestTimeoutMs);
+    this.departure.adopt(host.topology, host.members.peers);
+    this.#tokens = new WaitingTokens(this.gossip, this.#lock.clock, options.sessionTimeoutMs);
+    this.#waiting = new WaitingOperations(this.keyspace, () => options.sessionTimeoutMs + this.gossip.remoteDelayMs);
+  }
+
+  #evictorPorts(): EvictorPorts {
+    return {
       peers: () => this.#peers(),
-      replicasOf: () => this.#peers(),
       mayWrite: () => this.keyspace.isComplete && !this.#lock.isHeld && !this.departure.isLeaving,
       isFetching: () => false,
       caughtUpMs: () => this.gossip.caughtUpMs,
@@ -136,16 +120,12 @@ export class MirrorDatabase implements KeyedDatabase {
         for (const key of keys) this.keyspace.applyAll(slot, [deletionOf(key)]);
       },
       flush: upTo => this.keyspace.flush(upTo),
-    });
-    this.keyspace.evictor = this.eviction;
-    this.departure = new Departure(this.keyspace, this.gossip, this.#stability, options.requestTimeoutMs);
-    this.departure.adopt(host.topology, host.members.peers);
-    this.#tokens = new WaitingTokens(this.gossip, this.#lock.clock, options.sessionTimeoutMs);
-    this.#waiting = new WaitingOperations(this.keyspace, () => options.sessionTimeoutMs + this.gossip.remoteDelayMs);
+    };
   }
 
   adopt({ topology, members }: NextEpoch): void {
     this.#members = members;
+    this.keyspace.placement = placementOnAll(members.peers);
     this.departure.adopt(topology, members.peers);
     this.#lock.whenFree(() => this.gossip.setPeers(members.peers, topology));
     this.#stability.setPeers(members.peers);
@@ -191,9 +171,7 @@ export class MirrorDatabase implements KeyedDatabase {
 
   #tick(): void {
     this.#isTickDue = false;
-    this.#minFreeBytesElsewhere = Math.min(
-      ...this.#peers().map(({ freeBytes }) => freeBytes.get(this.policy.db) ?? Number.POSITIVE_INFINITY),
-    );
+    this.keyspace.updatePeerFreeBytes(this.#peers());
     if (this.#awaitedBytes > 0 && !awaitsSpace(this.durability.space, this.#awaitedBytes)) this.#awaitedBytes = 0;
     if (this.durability.refusal !== undefined) this.#awaitedBytes = 0;
     this.gossip.tick();
@@ -201,8 +179,8 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#stability.tick();
     this.#comparison.tick(this.#peers());
     this.#tombstones.tick(this.gossip.collectableUpTo);
-    this.maintenance.tick();
-    this.eviction.tick();
+    this.keyspace.maintenance.tick();
+    this.keyspace.evictor.tick();
     this.#advanceWaiting();
     if (!this.#waiting.isEmpty) this.gossip.pullFromAny();
     this.#tokens.tick();
@@ -211,10 +189,6 @@ export class MirrorDatabase implements KeyedDatabase {
 
   #peers(): readonly Peer[] {
     return this.#members.peers;
-  }
-
-  get isSingleNode(): boolean {
-    return this.#peers().length === 1;
   }
 
   get replicaCount(): number {
@@ -252,15 +226,6 @@ export class MirrorDatabase implements KeyedDatabase {
     return this.policy.session ? new MirrorSession(this.keyspace, this.#host, this.#messages, this.#tokens) : undefined;
   }
 
-  prefetch(keys: readonly (Buffer | undefined)[]): void {
-    this.keyspace.store.prefetcher.lookAhead(keys);
-    this.collections.prefetch();
-  }
-
-  slotOf(key: Buffer): number {
-    return this.keyspace.store.prefetcher.slotOf(key);
-  }
-
   findHere(
     slot: number,
     key: Buffer,
@@ -273,18 +238,10 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   trySetLocally(slot: number, key: Buffer, value: Buffer, _need: number, session?: MirrorSession): boolean {
-    if (
-      this.departure.needsCopy ||
-      this.policy.ttlMs ||
-      this.isThrottled ||
-      this.#mustWait(session) ||
-      this.#declineReason() !== undefined ||
-      this.#outOfMemoryError(value.length) ||
-      this.#diskRefusal(key.length + value.length) ||
-      this.collections.has(slot, key)
-    )
-      return false;
-    this.keyspace.set(slot, key, value);
+    const { keyspace } = this;
+    if (this.departure.needsCopy || this.isThrottled || this.#mustWait(session)) return false;
+    if (!keyspace.takesPlainSet(slot, key, value) || keyspace.memoryRefusal(slot, value.length)) return false;
+    keyspace.set(slot, key, value);
     return true;
   }
 
@@ -299,7 +256,7 @@ export class MirrorDatabase implements KeyedDatabase {
     // A cache reserves nothing: it evicts instead.
     const waitingBytes = evictionPolicyOf(this.policy) === 'noeviction' ? this.#waiting.admittedBytes : 0;
     if (bytes >= this.durability.space.roomBytes) return diskFullOn([this.#host.self.name]).error;
-    return this.#outOfMemoryError(bytes + waitingBytes)?.error;
+    return this.keyspace.memoryRefusal(slots[0]!, bytes + waitingBytes)?.error;
   }
 
   run(operation: KeyOperation, sink: OutcomeSink, session?: MirrorSession): void {
@@ -315,10 +272,12 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   #transact(operation: WriteOperation | SlotTransaction, sink: OutcomeSink): void {
+    const { keyspace } = this;
+    const { slot } = operation;
     // What is missing or expired here may be live on another node, so its deletion writes too, memory permitting.
-    const deletesMissing = !this.keyspace.hasTooManyTombstones;
-    const effect = this.transactions.run(operation, {
-      hasPeers: !this.isSingleNode,
+    const deletesMissing = !keyspace.hasTooManyTombstones;
+    const effect = keyspace.transactions.run(operation, {
+      hasPeers: !keyspace.placement.isSingleNode,
       deletesMissingKeys: deletesMissing,
       deletesMissingFields: deletesMissing,
       repeatsDeletions: false,
@@ -328,13 +287,13 @@ export class MirrorDatabase implements KeyedDatabase {
     // `#refusalOf` has admitted the value of a mutation.
     const bytes = operation.kind === 'write' ? undefined : bytesAddedBy(changes);
     const refusal =
-      (bytes === undefined ? undefined : (this.#outOfMemoryError(bytes) ?? this.#diskRefusal(bytes))) ??
-      refusalOfRewrites(this.keyspace, operation.slot, changes, this.#host.self.name);
+      (bytes === undefined ? undefined : (keyspace.memoryRefusal(slot, bytes) ?? keyspace.spaceRefusal(bytes))) ??
+      refusalOfRewrites(keyspace, slot, changes, this.#host.self.name);
     if (refusal !== undefined) {
       effect.discard();
       return this.#refuse(operation, refusal, sink);
     }
-    this.keyspace.applyAll(operation.slot, changes);
+    keyspace.applyAll(slot, changes);
     // Even without changes: this may be the retry of a write that was applied but not acknowledged.
     this.#acknowledge(outcome, effect.publishingTo(sink));
   }
@@ -351,12 +310,7 @@ export class MirrorDatabase implements KeyedDatabase {
    */
   #sweep(key: Buffer): ReturnType<Sweep> {
     const { keyspace, collections } = this;
-    if (
-      !this.#peers()[0]!.isSelf ||
-      this.departure.isLeaving ||
-      !keyspace.isComplete ||
-      this.#declineReason() !== undefined
-    )
+    if (!this.#peers()[0]!.isSelf || this.departure.isLeaving || !keyspace.isComplete || keyspace.writeRefusal)
       return 'skipped';
     this.#stability.reach(stampAt(this.#host.clock.wallMs()));
     const step = (): SweepStep => {
@@ -376,25 +330,9 @@ export class MirrorDatabase implements KeyedDatabase {
     else this.durability.complete(outcome, sink);
   }
 
-  describe(): ServerKeyspace {
-    return {
-      ...describeEmpty(this.policy),
-      replicas: this.#peers().length,
-      readNeed: 1,
-      writeNeed: 1,
-      durability: this.durability.mode,
-      ...sizesOf(this.keyspace),
-      evictedKeys: this.eviction.evictedKeys,
-      rebuildingSlots: this.keyspace.slotsLeft,
-    };
-  }
-
-  watch(watcher: KeyWatcher | undefined): void {
-    this.keyspace.store.watcher = watcher;
-  }
-
-  keysInSlot(slot: number): number {
-    return keysInSlot(this.keyspace, slot);
+  override describe(): ServerKeyspace {
+    const rebuildingSlots = this.keyspace.slotsLeft;
+    return { ...super.describe(), replicas: this.#peers().length, readNeed: 1, writeNeed: 1, rebuildingSlots };
   }
 
   listKeys(from: ScanPosition, limit: number, done: (page: KeyPage | Unavailable) => void, type?: string): void {
@@ -416,10 +354,9 @@ export class MirrorDatabase implements KeyedDatabase {
   /** Replies only after all reachable members have the flush, so that a later write on any of them survives it. */
   flush(sink: OutcomeSink): void {
     if (this.#lock.isHeld) return this.#lock.whenFree(() => this.flush(sink));
-    const declined = this.keyspace.isComplete
-      ? this.#declineReason()
-      : ({ status: 'unavailable', reason: INCOMPLETE.unavailable } as const);
-    if (declined !== undefined) return sink.complete(declined);
+    const { isComplete, writeRefusal } = this.keyspace;
+    if (!isComplete) return sink.complete({ status: 'unavailable', reason: INCOMPLETE.unavailable });
+    if (writeRefusal !== undefined) return sink.complete(writeRefusal);
     this.keyspace.flush();
     this.#comparison.sync(reason => {
       if (reason === undefined) this.#acknowledge(WRITTEN, sink);
@@ -441,21 +378,16 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#comparison.sync(done);
   }
 
+  /** Of the disks, only this node's counts. A member whose disk is full catches up when it has space. */
   #refusalOf(operation: KeyOperation): Outcome | undefined {
-    if (operation.deadlineMs !== undefined && this.#host.clock.wallMs() > operation.deadlineMs) return PAST_DEADLINE;
-    const declined = this.#declineReason();
+    if (isPastDeadline(operation, this.#host.clock)) return PAST_DEADLINE;
+    const { keyspace } = this;
+    const declined = keyspace.writeRefusal;
     if (declined !== undefined || operation.kind !== 'write' || operation.mutation.kind === 'delete') return declined;
+    if (!keyspace.store.memory.hasSpace) return OUT_OF_MEMORY;
     const bytes = bytesToAdmit(operation.key, operation.mutation);
-    if (bytes === undefined && !this.keyspace.store.memory.hasSpace) return OUT_OF_MEMORY;
-    const outOfMemory = bytes === undefined ? undefined : this.#outOfMemoryError(bytes);
-    return outOfMemory ?? this.#diskRefusal(bytesToStore(operation.key, operation.mutation));
-  }
-
-  /** Only this node's disk counts. A member that is full catches up when it has space. */
-  #diskRefusal(bytes: number | undefined): Outcome | undefined {
-    const { durability } = this;
-    if (bytes === undefined || !durability.isOnDisk) return undefined;
-    return refusalBySpace(durability.space, bytes, this.#host.self.name);
+    const outOfMemory = bytes === undefined ? undefined : keyspace.memoryRefusal(operation.slot, bytes);
+    return outOfMemory ?? keyspace.spaceRefusal(bytesToStore(operation.key, operation.mutation));
   }
 
   /** Whether this node is merging or catching up, or lacks writes that the session has seen. */
@@ -465,21 +397,6 @@ export class MirrorDatabase implements KeyedDatabase {
 
   readonly #isHeldBack = (operation: KeyOperation, session: MirrorSession | undefined): boolean =>
     this.#mustWait(session) || (isWrite(operation) && this.isThrottled);
-
-  /** The error if this node currently rejects writes. */
-  #declineReason(): Outcome | undefined {
-    const { cannotTimestampReason } = this.#host.clock;
-    if (this.durability.refusal !== undefined || cannotTimestampReason === undefined) return this.durability.refused;
-    return { status: 'unavailable', reason: `the clock of ${this.#host.self.name} ${cannotTimestampReason}` };
-  }
-
-  /** The error if any member lacks memory for the value: all of them must store it. */
-  #outOfMemoryError(valueBytes: number): Extract<Outcome, { status: 'refused' }> | undefined {
-    if (!this.keyspace.store.memory.hasSpace || !this.eviction.admits(valueBytes)) return OUT_OF_MEMORY;
-    if (valueBytes < this.#minFreeBytesElsewhere) return undefined;
-    const full = this.#peers().filter(peer => !peer.isSelf && peer.lacksMemoryFor(this.policy.db, valueBytes));
-    return full.length === 0 ? undefined : outOfMemoryOn(full.map(({ name }) => name));
-  }
 
   #advanceWaiting(): void {
     this.absence.advance();

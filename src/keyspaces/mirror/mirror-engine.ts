@@ -1,6 +1,7 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { isOwner, type Topology, targetOf } from '../../cluster/topology/topology.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
+import { sum } from '../../lib/sum.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import type { VoterCandidate } from '../../raft/host/voters.ts';
 import type { Engine, EngineMembership, NextEpoch, ReplicaRepair, TransferProgress } from '../engine.ts';
@@ -8,10 +9,12 @@ import type { EngineHost, TransactionHost } from '../engine-host.ts';
 import type { EngineGauges, ReplicationLag } from '../engine-stats.ts';
 import type { EngineStorage, StoragePorts } from '../engine-storage.ts';
 import type { KeyspacePolicy } from '../policy.ts';
+import { gaugesOf } from '../record-replica.ts';
 import { MessageType } from '../wire/message-type.ts';
 import { RecordCodec } from '../wire/record-codec.ts';
 import { declinedPull, MirrorMessages } from './messages.ts';
 import { MirrorDatabase, type MirrorOptions } from './mirror-database.ts';
+import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import { MirrorStorage } from './mirror-storage.ts';
 
 /** The engine of `mirror` keyspaces. They are not partitioned by the ring: every member stores every key. */
@@ -20,6 +23,7 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
   readonly repair = this;
   readonly messageTypes = [MessageType.mirror];
   readonly databases: ReadonlyMap<number, MirrorDatabase>;
+  readonly #keyspaces: readonly MirrorKeyspace[];
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
   #topology: Topology;
@@ -30,6 +34,7 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
     this.#messages = new MirrorMessages(new RecordCodec(host.actors));
     const make = (policy: KeyspacePolicy) => new MirrorDatabase(policy, host, this.#messages, options);
     this.databases = new Map(policies.map(policy => [policy.db, make(policy)]));
+    this.#keyspaces = [...this.databases.values()].map(({ keyspace }) => keyspace);
   }
 
   /** A bootstrap member starts complete, with no keys. A node that joins later first catches up. */
@@ -71,9 +76,8 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
     const databases = [...this.databases.values()];
     if (isLeaving) return { leftovers: databases.every(({ departure }) => departure.isHandedOff) ? 0 : 1 };
     if (this.#topology.change?.phase !== 'merge') return {};
-    const copying = databases.filter(({ keyspace }) => keyspace.state.coverage === 'partial');
-    const left = copying.reduce((sum, { keyspace }) => sum + keyspace.slotsLeft, 0);
-    return { left, all: copying.length * SLOT_COUNT };
+    const copying = this.#keyspaces.filter(({ state }) => state.coverage === 'partial');
+    return { left: sum(copying.map(({ slotsLeft }) => slotsLeft)), all: copying.length * SLOT_COUNT };
   }
 
   receivers(): ReadonlySet<NodeName> {
@@ -93,16 +97,16 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
   beginRebuild(): void {}
 
   get rebuildingSlots(): number {
-    return [...this.databases.values()].reduce((sum, { keyspace }) => sum + keyspace.slotsLeft, 0);
+    return sum(this.#keyspaces.map(({ slotsLeft }) => slotsLeft));
   }
 
   /** A write is acknowledged by one node, so no member is required to have the lost node's writes. */
   isHeldWithout(): boolean {
-    return [...this.databases.values()].every(({ keyspace }) => keyspace.isComplete);
+    return this.#keyspaces.every(({ isComplete }) => isComplete);
   }
 
   get hasTooManyTombstones(): boolean {
-    return [...this.databases.values()].some(({ keyspace }) => keyspace.hasTooManyTombstones);
+    return this.#keyspaces.some(({ hasTooManyTombstones }) => hasTooManyTombstones);
   }
 
   openStorage(ports: StoragePorts): EngineStorage {
@@ -110,14 +114,7 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
   }
 
   gauges(): Partial<EngineGauges> {
-    const gauges = { expiredKeys: 0, conflicts: 0, conflictsKept: 0, conflictsBytes: 0 };
-    for (const { keyspace, maintenance } of this.databases.values()) {
-      gauges.expiredKeys += maintenance.expiredCount;
-      gauges.conflicts += keyspace.conflicts.addedCount;
-      gauges.conflictsKept += keyspace.conflicts.size;
-      gauges.conflictsBytes += keyspace.conflicts.byteLength;
-    }
-    return gauges;
+    return gaugesOf(this.#keyspaces);
   }
 
   lag(): ReplicationLag {

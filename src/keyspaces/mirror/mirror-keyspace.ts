@@ -1,6 +1,7 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../cluster/clocks/vector-clock.ts';
+import type { Peer } from '../../cluster/peers/peer.ts';
 import { isFieldKey } from '../../lib/field-key.ts';
 import { Histogram } from '../../lib/histogram.ts';
 import type { RewriteBudget } from '../../lib/rewrite.ts';
@@ -12,20 +13,16 @@ import { FIRST_POSITION, type ScanPosition, scanPositionOf, slotAt } from '../..
 import type { Mutation } from '../../storage/operations/mutation.ts';
 import type { LiveValue } from '../../storage/operations/outcome.ts';
 import { StoredValue } from '../../storage/operations/stored-value.ts';
-import { MAX_EXPECTED, NO_RECORD, RecordStore } from '../../storage/record-store.ts';
-import { ConflictJournal } from '../../storage/records/conflict-journal.ts';
+import { MAX_EXPECTED, NO_RECORD } from '../../storage/record-store.ts';
 import { dotsOf, NEVER } from '../../storage/records/record.ts';
 import { includesRecord } from '../../storage/records/record-merger.ts';
 import { beginningOf } from '../../storage/records/recreated-keys.ts';
 import { stampOf } from '../../storage/records/versions.ts';
-import { CrdtCollections, collectionTime } from '../crdt/crdt-collections.ts';
 import { storeMutation } from '../crdt/mutations.ts';
 import type { RecordChange } from '../crdt/record-changes.ts';
-import type { Durability } from '../durability.ts';
-import type { EngineHost } from '../engine-host.ts';
-import type { RecordEvictor } from '../eviction/record-evictor.ts';
+import type { TransactionHost } from '../engine-host.ts';
 import { type KeyspacePolicy, mayEvictByAge } from '../policy.ts';
-import { hasTooManyTombstones } from '../tombstone-limit.ts';
+import { RecordReplica, type ReplicaPlacement } from '../record-replica.ts';
 import { ChangeLog, dotsToList } from './change-log.ts';
 import { deltaBytesOf } from './delta-limits.ts';
 import { FlushRepairs } from './flush-repairs.ts';
@@ -53,20 +50,13 @@ export interface ReplicaJournal {
 }
 
 /** This node's replica of a mirror keyspace: all keys, and a summary vector of the writes that they include. */
-export class MirrorKeyspace {
-  readonly policy: KeyspacePolicy;
-  readonly durability: Durability;
-  readonly store: RecordStore;
-  readonly collections: CrdtCollections;
-  readonly conflicts: ConflictJournal;
+export class MirrorKeyspace extends RecordReplica {
+  placement: ReplicaPlacement;
   readonly state = new ReplicaState();
   readonly log: ChangeLog;
   readonly flushRepairs = new FlushRepairs();
   /** See `MirrorLag`. */
   readonly delays = new Histogram();
-  /** `MirrorDatabase` sets it at once. */
-  evictor!: RecordEvictor;
-  readonly #host: EngineHost;
   readonly #self: ActorIndex;
   /** The `workMeter` units after which a merge yields to the event loop. */
   readonly #sliceUnits: number;
@@ -76,16 +66,17 @@ export class MirrorKeyspace {
   #redundantCopies = 0;
   #writtenBytes = 0;
 
-  constructor(policy: KeyspacePolicy, host: EngineHost, conflictJournalBytes: number, sliceUnits = PER_CLIENT.units) {
-    this.policy = policy;
-    this.#host = host;
+  constructor(
+    policy: KeyspacePolicy,
+    host: TransactionHost,
+    conflictJournalBytes: number,
+    sliceUnits = PER_CLIENT.units,
+  ) {
+    super(policy, host, conflictJournalBytes);
+    this.placement = placementOnAll(host.members.peers);
     this.log = new ChangeLog(host.workingMemory);
     this.#self = host.actors.intern(host.actor);
     this.#sliceUnits = sliceUnits;
-    this.durability = host.durabilityOf(policy.durability);
-    this.conflicts = new ConflictJournal(conflictJournalBytes);
-    this.store = new RecordStore({ actors: host.actors, hashKey: host.hashKey, conflicts: this.conflicts });
-    this.collections = new CrdtCollections(this.store, this.conflicts, host);
   }
 
   /** Which writes this node has. */
@@ -104,11 +95,6 @@ export class MirrorKeyspace {
   /** The number of duplicate records received. */
   get redundantCopies(): number {
     return this.#redundantCopies;
-  }
-
-  /** Whether tombstones use too much memory to keep waiting for a member that is down. */
-  get hasTooManyTombstones(): boolean {
-    return hasTooManyTombstones(this, this.policy.maxMemoryBytes);
   }
 
   /** The size of this process's own writes so far, as a delta sends them. */
@@ -161,20 +147,16 @@ export class MirrorKeyspace {
   }
 
   /** The key's live value. Valid until the store changes. */
-  find(
-    slot: number,
-    key: Uint8Array,
-    wantsEncoding = false,
-    wallMs = this.#host.clock.wallMs(),
-  ): LiveValue | undefined {
+  find(slot: number, key: Uint8Array, wantsEncoding = false): LiveValue | undefined {
+    const wallMs = this.host.clock.wallMs();
     const string = this.findString(slot, key, wallMs);
     if (string !== undefined || !this.collections.has(slot, key)) return string;
-    return this.collections.find(key, collectionTime(wallMs, this.#host.stamps), wantsEncoding);
+    return this.findCollection(key, wantsEncoding, wallMs);
   }
 
   findString(slot: number, key: Uint8Array, wallMs?: number): LiveValue | undefined {
     const ref = this.store.find(slot, this.store.hashOf(key), key);
-    return ref !== NO_RECORD && this.store.records.isLive(ref, wallMs ?? this.#host.clock.wallMs())
+    return ref !== NO_RECORD && this.store.records.isLive(ref, wallMs ?? this.host.clock.wallMs())
       ? this.#found.at(this.store, ref)
       : undefined;
   }
@@ -206,7 +188,7 @@ export class MirrorKeyspace {
    */
   *mergeDelta(changes: readonly ReceivedChange[], status: DeltaStatus, restores: boolean): Steps<void> {
     const news: (Dot & { readonly position: ScanPosition })[] = [];
-    const wallMs = this.#host.clock.wallMs();
+    const wallMs = this.host.clock.wallMs();
     yield* this.#merge(changes, status, restores, ({ record }, position) => {
       const dots = dotsToList(record, status.progress.summary).filter(dot => !this.summary.has(dot));
       for (const { actor, stamp } of dots) news.push({ actor, stamp, position });
@@ -295,7 +277,7 @@ export class MirrorKeyspace {
    * @returns the `workMeter` reading at which that slice ends.
    */
   *#nextSlice(): Steps<number> {
-    const { clock } = this.#host;
+    const { clock } = this.host;
     const sinceMs = clock.monotonicMs();
     yield;
     const factor = Math.min(MAX_SLICE_FACTOR, Math.max(1, (clock.monotonicMs() - sinceMs) / BUSY_ITERATION_MS));
@@ -345,7 +327,7 @@ export class MirrorKeyspace {
     restores: boolean,
   ): boolean {
     const { store } = this;
-    this.#host.stamps.observe(stampOf(record));
+    this.host.stamps.observe(stampOf(record));
     // This node had the write, a later write deleted the key, and the tombstone was collected. If the record's expiry
     // is new, however, the value had only expired here, and another node extended its TTL in time.
     const ref = store.find(slot, hash, key);
@@ -369,7 +351,7 @@ export class MirrorKeyspace {
   #apply(slot: number, key: Uint8Array, mutation: Mutation): void {
     const hash = this.store.hashOf(key);
     const stamp = this.#nextStamp(mutation.madeAtMs);
-    const ref = storeMutation(this.store, slot, hash, key, mutation, stamp, this.#self, this.#host.clock);
+    const ref = storeMutation(this.store, slot, hash, key, mutation, stamp, this.#self, this.host.clock);
     this.#logOwnWrite(stamp, slot, hash, deltaBytesOf(this.store, key, ref));
   }
 
@@ -383,14 +365,14 @@ export class MirrorKeyspace {
   #flushStore(): void {
     const { flushedUpTo } = this.summary;
     if (flushedUpTo <= this.store.flushedUpTo) return;
-    this.#host.stamps.observe(flushedUpTo);
+    this.host.stamps.observe(flushedUpTo);
     this.evictor.applyFlush(flushedUpTo, key => this.#evictRestLater(key));
     this.conflicts.dropUpTo(flushedUpTo);
   }
 
   #evictRestLater(key: Buffer): void {
     // A clock may be off for days, and the repairs would pile up.
-    const rest = this.#canTimestamp() ? restOf(this, key) : undefined;
+    const rest = this.clockFault === undefined ? restOf(this, key) : undefined;
     // Copied, because the key may be a view of a message.
     if (rest !== undefined) this.flushRepairs.add({ ...rest, key: Buffer.from(key) });
   }
@@ -398,18 +380,14 @@ export class MirrorKeyspace {
   #stateChanged(): void {
     // Peers assume that they have every write up to the base, so this node's next timestamp must be higher, even with a
     // slow clock.
-    this.#host.stamps.observe(this.summary.base);
+    this.host.stamps.observe(this.summary.base);
     this.#journal?.stateChanged(this.state.stored);
-    if (!this.isComplete || !this.#canTimestamp()) return this.flushRepairs.persist();
+    if (!this.isComplete || this.clockFault !== undefined) return this.flushRepairs.persist();
     this.flushRepairs.drain(repair => (repair.kind === 'key' ? evictRest(this, repair) : this.#rewriteExpiry(repair)));
   }
 
-  #canTimestamp(): boolean {
-    return this.#host.clock.cannotTimestampReason === undefined;
-  }
-
-  #nextStamp(atMs = this.#host.clock.stampMs()): Stamp {
-    return this.#host.stamps.next(atMs);
+  #nextStamp(atMs = this.host.clock.stampMs()): Stamp {
+    return this.host.stamps.next(atMs);
   }
 
   #logOwnWrite(stamp: Stamp, slot: number, hash: number, bytes: number): void {
@@ -417,4 +395,9 @@ export class MirrorKeyspace {
     this.summary.raise(this.#self, stamp);
     this.log.add(this.#self, stamp, scanPositionOf(slot, hash));
   }
+}
+
+/** Every member stores every slot. */
+export function placementOnAll(peers: readonly Peer[]): ReplicaPlacement {
+  return { isSingleNode: peers.length === 1, replicasOf: () => peers, writersOf: () => peers };
 }

@@ -1,5 +1,6 @@
 import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import {
+  isPastDeadline,
   isWrite,
   type KeyOperation,
   needsNoReplica,
@@ -7,7 +8,6 @@ import {
   type WriteOperation,
 } from '../../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../../lib/field-key.ts';
-import { nodeOfActor } from '../../../lib/identifier.ts';
 import { needsRead } from '../../../storage/operations/mutation.ts';
 import {
   inFrontOf,
@@ -20,7 +20,7 @@ import { NEVER } from '../../../storage/records/record.ts';
 import { NO_SUCH_DUMP } from '../../crdt/paged-dumps.ts';
 import { deletionOf } from '../../crdt/record-changes.ts';
 import { withExpiryUnlessSet } from '../../eviction/default-ttl.ts';
-import { refusalBySpace, SpaceWaits } from '../../space-waits.ts';
+import { SpaceWaits } from '../../space-waits.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
@@ -69,7 +69,7 @@ export class Coordinator {
   run(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {
     const { durability } = keyspace;
     const { deadlineMs } = operation;
-    if (deadlineMs !== undefined && this.#context.clock.wallMs() > deadlineMs) return sink.complete(PAST_DEADLINE);
+    if (isPastDeadline(operation, this.#context.clock)) return sink.complete(PAST_DEADLINE);
     if (deadlineMs !== sink.deadlineMs)
       return this.run(keyspace, operation, { ...inFrontOf(sink, outcome => sink.complete(outcome)), deadlineMs });
     if (!durability.isOnDisk || !isWrite(operation)) return this.#run(keyspace, operation, sink);
@@ -81,16 +81,13 @@ export class Coordinator {
 
   /** Whether a `SET` without options at W = 1 can take the fast path, `Replicator.setLocally`. */
   maySetAtOnce(keyspace: Keyspace, slot: number, key: Uint8Array, value: Uint8Array): boolean {
-    const { policy, durability } = keyspace;
-    const { clock, here } = this.#context;
+    const { policy } = keyspace;
     const route = policy.coordinator === 'first' ? this.#parts.firstOwners.firstOwnerOf(keyspace, slot) : undefined;
-    if ((route !== undefined && route !== here) || !keyspace.canAcknowledgeLocally(slot)) return false;
+    if ((route !== undefined && route !== this.#context.here) || !keyspace.canAcknowledgeLocally(slot)) return false;
     // Replicas acknowledge a large value (`SendWindow`).
     if (value.length >= LARGE_BYTES && !keyspace.isSoleReplica) return false;
     if (!keyspace.hasMemoryFor(value.length) || !keyspace.peersHaveMemoryFor(value.length)) return false;
-    if (durability.isOnDisk && refusalBySpace(durability.space, key.length + value.length, here.name)) return false;
-    if (clock.cannotTimestampReason !== undefined || policy.ttlMs || keyspace.collections.has(slot, key)) return false;
-    return !this.#parts.catchUp.delaysBlindWrites(keyspace, slot);
+    return keyspace.takesPlainSet(slot, key, value) && !this.#parts.catchUp.delaysBlindWrites(keyspace, slot);
   }
 
   /** Runs a forwarded operation on that fast path. @returns false if it has done nothing. */
@@ -180,14 +177,14 @@ export class Coordinator {
   };
 
   /** Why this node must decline to coordinate the operation; undefined if it can coordinate. */
-  declineReason({ durability, collections }: Keyspace, operation: KeyOperation): string | undefined {
-    const { clock, actors, self } = this.#context;
+  declineReason(keyspace: Keyspace, operation: KeyOperation): string | undefined {
+    const { durability, collections } = keyspace;
     if (operation.kind === 'transaction' && operation.call && collections.dumps.lacks(operation.call))
       return NO_SUCH_DUMP;
     if (!isWrite(operation)) return undefined;
-    if (durability.refusal !== undefined) return `the disk of ${nodeOfActor(actors.nameOf(self))} refuses writes`;
-    if (clock.cannotTimestampReason === undefined) return undefined;
-    return `the clock of ${nodeOfActor(actors.nameOf(self))} ${clock.cannotTimestampReason}`;
+    return durability.refusal === undefined
+      ? keyspace.clockFault
+      : `the disk of ${this.#context.here.name} refuses writes`;
   }
 
   /**

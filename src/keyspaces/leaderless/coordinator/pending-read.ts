@@ -3,7 +3,6 @@ import type { Digest } from '../../../storage/merkle/contribution.ts';
 import type { LiveValue } from '../../../storage/operations/outcome.ts';
 import { NO_RECORD, type RecordRef } from '../../../storage/record-store.ts';
 import { type KnownVersion, storedVersionOf } from '../../../storage/records/versions.ts';
-import { collectionTime } from '../../crdt/crdt-collections.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { FieldsToRead, OtherFields } from './field-comparisons.ts';
@@ -95,10 +94,7 @@ export class LocalRecordView implements Merged {
   }
 
   get hasValue(): boolean {
-    const { clock, stamps } = this.#context;
-    return (
-      this.hasString || this.keyspace.collections.find(this.key, collectionTime(clock.wallMs(), stamps)) !== undefined
-    );
+    return this.hasString || this.keyspace.findCollection(this.key) !== undefined;
   }
 
   get isUnknown(): boolean {

@@ -6,16 +6,9 @@ import { fieldMapKeyOf } from '../../../lib/field-key.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
-import {
-  type LiveValue,
-  type Outcome,
-  type OutcomeSink,
-  READ_NOTHING,
-  staleError,
-} from '../../../storage/operations/outcome.ts';
+import { type Outcome, type OutcomeSink, READ_NOTHING, staleError } from '../../../storage/operations/outcome.ts';
 import { StoredValue } from '../../../storage/operations/stored-value.ts';
 import { versionOf } from '../../../storage/records/versions.ts';
-import { collectionTime } from '../../crdt/crdt-collections.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import type { ReplicaReadReply } from '../../wire/replica-messages.ts';
@@ -101,15 +94,9 @@ export class ReadCoordinator {
       if (result.status === 'moved') return this.#forward(keyspace, operation, sink);
       if (result.status !== 'found') return sink.complete(failureOf(result));
       const string = result.repaired === undefined ? this.liveHere(keyspace, slot, key) : result.repaired.found;
-      const found = string ?? this.localCollection(keyspace, key, operation.maxValueBytes > 0);
+      const found = string ?? keyspace.findCollection(key, operation.maxValueBytes > 0);
       sink.complete(found === undefined ? READ_NOTHING : { status: 'read', found });
     });
-  }
-
-  /** The key's collection in this node's store, if it has no live string. */
-  localCollection({ collections }: Keyspace, key: Uint8Array, wantsEncoding = false): LiveValue | undefined {
-    const { clock, stamps } = this.#context;
-    return collections.find(key, collectionTime(clock.wallMs(), stamps), wantsEncoding);
   }
 
   /** The key's live string in this node's store. The next call reuses the returned object. */
@@ -359,7 +346,7 @@ export class ReadCoordinator {
         return this.#readFields(read, result, false);
       // The merged fields or expiry may have deleted all local fields. Whether the key exists then depends on the rest.
       const isUncertain = ofFields.status === 'found' && wanted !== 'all' && keyspace.placement.ownsSlot(slot);
-      if (!isUncertain || this.localCollection(keyspace, key) !== undefined) return read.done(ofFields);
+      if (!isUncertain || keyspace.findCollection(key) !== undefined) return read.done(ofFields);
       this.#readFields({ ...read, request: { ...request, fields: 'all' } }, result);
     };
     this.comparisons.find(keyspace, key, wanted, otherFields, fieldKeys => {

@@ -1,6 +1,7 @@
 import {
   argumentCountOf,
   hasOneKey,
+  isPastDeadline,
   type KeyOperation,
   needsNoReplica,
   type SlotTransaction,
@@ -131,7 +132,7 @@ export class TransactionCoordinator {
    */
   hasMoved(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): boolean {
     const { firstOwners, forward } = this.#parts;
-    if (operation.deadlineMs !== undefined && this.#context.clock.wallMs() > operation.deadlineMs) {
+    if (isPastDeadline(operation, this.#context.clock)) {
       sink.complete(PAST_DEADLINE);
       return true;
     }

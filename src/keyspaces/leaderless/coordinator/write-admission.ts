@@ -1,7 +1,7 @@
 import { type Peer, removalCommand } from '../../../cluster/peers/peer.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import type { Mutation } from '../../../storage/operations/mutation.ts';
-import { OUT_OF_MEMORY, type Outcome, outOfMemoryOn } from '../../../storage/operations/outcome.ts';
+import { OUT_OF_MEMORY, type Outcome } from '../../../storage/operations/outcome.ts';
 import { refusalUnlessFits } from '../../space-waits.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
@@ -30,11 +30,8 @@ export class WriteAdmission {
 
   /** @param bytes undefined for a write that is exempt from the memory limit. */
   memoryRefusal(keyspace: Keyspace, slot: number, bytes: number | undefined): Outcome | undefined {
-    if (bytes === undefined) return undefined;
-    if (!keyspace.hasMemoryFor(bytes)) return this.#outOfMemory(keyspace);
-    if (keyspace.peersHaveMemoryFor(bytes)) return undefined;
-    const full = keyspace.placement.writersOf(slot).filter(peer => peer.lacksMemoryFor(keyspace.db, bytes));
-    return full.length === 0 ? undefined : outOfMemoryOn(full.map(({ name }) => name));
+    const refusal = bytes === undefined ? undefined : keyspace.memoryRefusal(slot, bytes);
+    return refusal === OUT_OF_MEMORY ? this.#outOfMemory(keyspace) : refusal;
   }
 
   /**

@@ -14,17 +14,12 @@ import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 import type { RecordJournal } from '../../../storage/observers.ts';
 import { diskFullOn } from '../../../storage/operations/outcome.ts';
 import type { RecordStore } from '../../../storage/record-store.ts';
-import type { ConflictJournal } from '../../../storage/records/conflict-journal.ts';
 import { decodeFieldMap, endsWithDeletion } from '../../../storage/records/field-map.ts';
 import type { StoredRecord } from '../../../storage/records/record.ts';
-import type { CacheHost } from '../../crdt/collection-cache.ts';
-import { CrdtCollections } from '../../crdt/crdt-collections.ts';
-import { type Durability, IN_MEMORY } from '../../durability.ts';
+import type { TransactionHost } from '../../engine-host.ts';
 import type { Completeness } from '../../engine-storage.ts';
-import type { RecordEvictor } from '../../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
-import { hasTooManyTombstones } from '../../tombstone-limit.ts';
-import type { Transactions } from '../../transactions/transactions.ts';
+import { RecordReplica } from '../../record-replica.ts';
 import type { SlotVectors } from '../sessions/slot-vectors.ts';
 import { CollectedTombstones } from './collected-tombstones.ts';
 import { EarlierTotals } from './earlier-totals.ts';
@@ -36,12 +31,8 @@ import { type OtherReplicaSet, WriteQuorum } from './write-quorum.ts';
 /** How many collected tombstones are remembered. They take a few MB at most. */
 export const COLLECTED_REMEMBERED = 65_536;
 
-/** One keyspace on one node: its policy, the placement of its slots, and this node's records. */
-export class Keyspace {
-  readonly policy: KeyspacePolicy;
-  readonly db: number;
-  readonly store: RecordStore;
-  readonly collections: CrdtCollections;
+/** One `eventual` or `quorum` keyspace on one node: this node's records, and the placement of their slots. */
+export class Keyspace extends RecordReplica {
   /**
    * The slots that this node owns and whose data it has lost. It accepts writes to them, but counts towards no read
    * quorum.
@@ -86,16 +77,10 @@ export class Keyspace {
   readonly reads = new SlotReads();
   /** Whether this process has started without all of the node's data. */
   hasLostData = false;
-  /** The versions that lost against concurrent ones. */
-  readonly conflicts: ConflictJournal;
   readonly collected = new CollectedTombstones(COLLECTED_REMEMBERED);
   readonly earlierTotals = new EarlierTotals();
   readonly lastFlush = new LastFlush();
-  /** Decides which of this node's responses wait for its disk. */
-  readonly durability: Durability;
-  /** The engine sets these at once. */
-  evictor!: RecordEvictor;
-  transactions!: Transactions;
+  /** The engine sets it at once. */
   vectors!: SlotVectors;
   #placement: Placement;
   /** How complete the data of the rebuilding slots was; undefined if more than the tail was missing. */
@@ -104,25 +89,13 @@ export class Keyspace {
   leastDiskRoomBytes = Number.POSITIVE_INFINITY;
   /** Whether this node's disk is full and another's is not. Its records may then be stale, so it avoids coordinating. */
   defersToPeers = false;
-  #minPeerFreeBytes = Number.POSITIVE_INFINITY;
   #fallbackStore: RecordStore | undefined;
   #fallbackJournal: RecordJournal | undefined;
   #flushJournal: ((flush: Dot) => void) | undefined;
 
-  constructor(
-    policy: KeyspacePolicy,
-    store: RecordStore,
-    placement: Placement,
-    conflicts: ConflictJournal,
-    durability = IN_MEMORY,
-    host?: CacheHost,
-  ) {
-    this.durability = durability;
-    this.conflicts = conflicts;
-    this.policy = policy;
-    this.db = policy.db;
-    this.store = store;
-    this.collections = new CrdtCollections(store, conflicts, host);
+  constructor(policy: KeyspacePolicy, host: TransactionHost, conflictJournalBytes: number, placement: Placement) {
+    const nextDot = (): Dot => ({ actor: host.actors.intern(host.actor), stamp: host.stamps.next(0) });
+    super(policy, host, conflictJournalBytes, nextDot);
     this.#placement = placement;
     this.#beginPendingSlots();
     if (placement.epoch > BOOTSTRAP_EPOCH)
@@ -329,27 +302,9 @@ export class Keyspace {
     return this.placement.hasRegions && isLocalLevel(this.policy.write);
   }
 
-  /** Whether more values, of this total length, fit into the store and the memory limit, if necessary by eviction. */
-  hasMemoryFor(valueBytes: number): boolean {
-    return this.store.memory.hasSpace && this.evictor.admits(valueBytes);
-  }
-
-  /** Whether a value fits into the memory limit of every other member, as far as they have reported. */
-  peersHaveMemoryFor(valueBytes: number): boolean {
-    return valueBytes < this.#minPeerFreeBytes;
-  }
-
-  /**
-   * Caches the least free memory that any member has reported. Called at each tick, to keep the loop off the SET path.
-   */
-  updatePeerFreeBytes(peers: readonly Peer[]): void {
-    let least = Number.POSITIVE_INFINITY;
-    for (const { freeBytes } of peers) if (freeBytes.size > 0) least = Math.min(least, freeBytes.get(this.db) ?? least);
-    this.#minPeerFreeBytes = least;
-    if (this.durability.isOnDisk) this.#updateDiskRoom(peers);
-  }
-
-  #updateDiskRoom(peers: readonly Peer[]): void {
+  override updatePeerFreeBytes(peers: readonly Peer[]): void {
+    super.updatePeerFreeBytes(peers);
+    if (!this.durability.isOnDisk) return;
     let [least, isFull, hasPeerRoom] = [Number.POSITIVE_INFINITY, false, false];
     for (const peer of peers) {
       least = Math.min(least, peer.diskRoomBytes);
@@ -379,11 +334,6 @@ export class Keyspace {
       else if (peer.alive) possible.add(i, false);
     }
     return possible.reached || full.length === 0 ? undefined : diskFullOn(full);
-  }
-
-  /** Whether tombstones take so much memory that a member that is down should be removed. */
-  get hasTooManyTombstones(): boolean {
-    return hasTooManyTombstones(this, this.policy.maxMemoryBytes);
   }
 
   /** Whether a record from another replica can be stored. The policy's memory limit does not apply to it. */

@@ -50,13 +50,8 @@ export class Flushes {
   }
 
   flush(keyspace: Keyspace, sink: OutcomeSink): void {
-    const { clock, here } = this.#context;
-    const { refused } = keyspace.durability;
-    const fail = (reason: string): void => sink.complete({ status: 'unavailable', reason });
-    if (refused !== undefined) return sink.complete(refused);
-    if (clock.cannotTimestampReason !== undefined)
-      return fail(`the clock of ${here.name} ${clock.cannotTimestampReason}`);
-    const { db } = keyspace;
+    const { db, writeRefusal } = keyspace;
+    if (writeRefusal !== undefined) return sink.complete(writeRefusal);
     this.polls.begin({
       send: (peer, id) =>
         this.#context.send(
@@ -66,7 +61,7 @@ export class Flushes {
       localResponse: () => this.#localReply(keyspace),
       shortfall: replies => missingReadQuorum(keyspace, 0, SLOT_COUNT - 1, peer => replies.get(peer)?.counts === true),
       done: replies => this.#begin(keyspace, replies.values(), sink),
-      fail,
+      fail: reason => sink.complete({ status: 'unavailable', reason }),
     });
   }
 

@@ -1,15 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../../src/cluster/clocks/actors.ts';
 import { Placement } from '../../../../src/cluster/replica-placement/placement.ts';
 import type { Rings } from '../../../../src/cluster/replica-placement/rings.ts';
-import { Keyspace } from '../../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
+import type { Keyspace } from '../../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import type { SlotMerges } from '../../../../src/keyspaces/leaderless/keyspace/slot-merges.ts';
 import type { ReplicaCount } from '../../../../src/lib/replica-count.ts';
 import { runAllSteps } from '../../../../src/lib/steps.ts';
 import { SIMULATED_KEYSPACES } from '../../../../src/sim/options.ts';
-import { RecordStore } from '../../../../src/storage/record-store.ts';
-import { ConflictJournal } from '../../../../src/storage/records/conflict-journal.ts';
 import { TestRings } from '../rings.ts';
+import { bareKeyspace } from './bare-keyspace.ts';
 
 const SLOT = 0;
 const A = ['a1', 'a2', 'a3'];
@@ -22,9 +20,8 @@ function ringsOf(self: string): TestRings {
 
 function keyspaceAt(level: ReplicaCount, rings: Rings): Keyspace {
   const quorum = SIMULATED_KEYSPACES.find(({ policy }) => policy === 'quorum')!;
-  const store = new RecordStore({ actors: new Actors(), hashKey: [1, 2] });
   const placement = runAllSteps(Placement.make(rings, quorum.replicas));
-  return new Keyspace({ ...quorum, read: level, write: level }, store, placement, new ConflictJournal(0));
+  return bareKeyspace({ ...quorum, read: level, write: level }, placement);
 }
 
 /** Merges the slot from these members, which are complete. @returns whether it is done. */

@@ -1,0 +1,61 @@
+import type { ServerKeyspace } from '../commands/server-interfaces/keyspaces.ts';
+import type { KeyWatcher } from '../storage/observers.ts';
+import { keysInSlot, sizesOf } from './crdt/all-keys.ts';
+import type { CrdtCollections } from './crdt/crdt-collections.ts';
+import { describeEmpty } from './database.ts';
+import type { Durability } from './durability.ts';
+import type { Eviction } from './eviction/eviction.ts';
+import type { KeyspacePolicy } from './policy.ts';
+import type { RecordReplica } from './record-replica.ts';
+import type { Transactions } from './transactions/transactions.ts';
+
+/** The part of a `KeyedDatabase` that this node's records answer alone. */
+export abstract class RecordDatabase<Replica extends RecordReplica> {
+  readonly keyspace: Replica;
+  readonly policy: KeyspacePolicy;
+  readonly durability: Durability;
+  readonly collections: CrdtCollections;
+
+  constructor(keyspace: Replica) {
+    this.keyspace = keyspace;
+    this.policy = keyspace.policy;
+    this.durability = keyspace.durability;
+    this.collections = keyspace.collections;
+  }
+
+  get transactions(): Transactions {
+    return this.keyspace.transactions;
+  }
+
+  get eviction(): Eviction {
+    return this.keyspace.evictor;
+  }
+
+  prefetch(keys: readonly (Buffer | undefined)[]): void {
+    this.keyspace.store.prefetcher.lookAhead(keys);
+    this.collections.prefetch();
+  }
+
+  slotOf(key: Buffer): number {
+    return this.keyspace.store.prefetcher.slotOf(key);
+  }
+
+  watch(watcher: KeyWatcher | undefined): void {
+    this.keyspace.store.watcher = watcher;
+  }
+
+  keysInSlot(slot: number): number {
+    return keysInSlot(this.keyspace, slot);
+  }
+
+  /** A subclass adds the figures of its replication. */
+  describe(): ServerKeyspace {
+    const { policy, durability, keyspace, eviction } = this;
+    return {
+      ...describeEmpty(policy),
+      ...sizesOf(keyspace),
+      durability: durability.mode,
+      evictedKeys: eviction.evictedKeys,
+    };
+  }
+}

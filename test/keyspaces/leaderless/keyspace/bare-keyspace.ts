@@ -1,0 +1,20 @@
+import { Actors } from '../../../../src/cluster/clocks/actors.ts';
+import type { Placement } from '../../../../src/cluster/replica-placement/placement.ts';
+import { IN_MEMORY } from '../../../../src/keyspaces/durability.ts';
+import type { TransactionHost } from '../../../../src/keyspaces/engine-host.ts';
+import { Keyspace } from '../../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
+import type { KeyspacePolicy } from '../../../../src/keyspaces/policy.ts';
+import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
+import { WorkingMemory } from '../../../../src/lib/working-memory.ts';
+
+/** An empty keyspace in memory, without an engine. It has a store and a placement, but runs no commands. */
+export function bareKeyspace(policy: KeyspacePolicy, placement: Placement): Keyspace {
+  const host: Partial<TransactionHost> = {
+    actors: new Actors(),
+    hashKey: [1, 2],
+    random: new SeededRandom(0),
+    workingMemory: new WorkingMemory(),
+    durabilityOf: () => IN_MEMORY,
+  };
+  return new Keyspace(policy, host as TransactionHost, 0, placement);
+}
