@@ -99,7 +99,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   readonly collectingReplica: CollectingReplica;
   readonly barrier: DeliveryBarrier;
   readonly hintReplay: HintReplay;
-  readonly #polls: readonly Pick<MemberPolls<unknown>, 'tick' | 'ringChanged' | 'linkDown'>[];
+  readonly #polls: readonly Pick<MemberPolls<unknown, unknown>, 'tick' | 'ringChanged' | 'linkDown'>[];
   readonly #futureEpoch = new FutureEpochQueue();
   readonly #router: MessageRouter;
   readonly #batchedWrites: BatchedWrites;
@@ -160,10 +160,8 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.#router = new MessageRouter(this, this.#futureEpoch);
     for (const keyspace of keyspaces) {
       keyspace.vectors = new SlotVectors(this.context, keyspace);
-      keyspace.start(
-        this.#evictorPorts(keyspace),
-        new CollectionSweeper(this.context, keyspace, this.coordinator).sweep,
-      );
+      const { sweep } = new CollectionSweeper(this.context, keyspace, this.coordinator);
+      keyspace.start(this.#evictorPorts(keyspace), sweep);
       keyspace.store.prefetcher.touchSlot = slot =>
         keyspace.placement.isWrittenHere(slot) ? keyspace.placement.writersOf(slot).length : 0;
     }

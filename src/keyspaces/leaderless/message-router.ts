@@ -12,15 +12,7 @@ import {
 import { Claim, Heartbeat } from '../wire/claim-messages.ts';
 import { CompareFields, DifferingFields } from '../wire/field-messages.ts';
 import type { Forward, ForwardReply } from '../wire/forward-messages.ts';
-import {
-  CountedKeys,
-  CountKeys,
-  Flushed,
-  LatestStampReply,
-  LatestStampRequest,
-  ListedKeys,
-  ListKeys,
-} from '../wire/key-messages.ts';
+import { Flushed } from '../wire/key-messages.ts';
 import type { Layout } from '../wire/layout.ts';
 import { MessageType } from '../wire/message-type.ts';
 import {
@@ -62,6 +54,7 @@ import type { TombstoneCollector } from './tombstones/tombstone-collector.ts';
 import type { Flushes } from './whole-keyspace/flushes.ts';
 import type { KeyCounter } from './whole-keyspace/key-counter.ts';
 import type { KeyLister } from './whole-keyspace/key-lister.ts';
+import type { MemberPolls } from './whole-keyspace/member-polls.ts';
 
 /** The components that receive data messages. */
 export interface Receivers {
@@ -181,13 +174,15 @@ export class MessageRouter {
     this.#on(Collected, (from, notice) => to.collectingReplica.onCollected(from, notice));
     this.#on(ConvergenceRequest, (from, request) => to.convergence.onRequest(from, request));
     this.#on(ConvergenceReply, (from, reply) => to.convergence.onReply(from, reply));
-    this.#on(ListKeys, (from, request) => to.lister.onList(from, request));
-    this.#on(ListedKeys, (from, reply) => to.lister.polls.receive(from, reply));
-    this.#on(CountKeys, (from, request) => to.keyCounter.onCount(from, request));
-    this.#on(CountedKeys, (from, reply) => to.keyCounter.polls.receive(from, reply));
-    this.#on(LatestStampRequest, (from, request) => to.flushes.onRequest(from, request));
-    this.#on(LatestStampReply, (from, reply) => to.flushes.polls.receive(from, reply));
+    this.#routePolls(to.lister.polls);
+    this.#routePolls(to.keyCounter.polls);
+    this.#routePolls(to.flushes.polls);
     this.#on(Flushed, (from, notice) => to.flushes.onFlushed(from, notice));
+  }
+
+  #routePolls<Query, Reply>(polls: MemberPolls<Query, Reply>): void {
+    this.#on(polls.kind.request, (from, request) => polls.onRequest(from, request));
+    this.#on(polls.kind.response, (from, reply) => polls.onResponse(from, reply));
   }
 
   /** Decodes the frequent messages in place, and handles them in groups, so that the store can prefetch their keys. */

@@ -7,7 +7,7 @@ import { firstOperationId } from '../../operation-id.ts';
 import { Flushed, LatestStampReply, LatestStampRequest } from '../../wire/key-messages.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
-import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
+import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { MemberPolls } from './member-polls.ts';
 import { missingReadQuorum } from './slot-quorums.ts';
 
@@ -36,7 +36,7 @@ const RESEND_MS = 100;
  *    each slot and all reachable members have confirmed.
  */
 export class Flushes {
-  readonly polls: MemberPolls<Reply>;
+  readonly polls: MemberPolls<object, Reply>;
   readonly #context: ReplicationContext;
   readonly #hints: Hints;
   readonly #pending: DeadlineQueue<PendingFlush>;
@@ -45,20 +45,17 @@ export class Flushes {
   constructor(context: ReplicationContext, hints: Hints) {
     this.#context = context;
     this.#hints = hints;
-    this.polls = new MemberPolls(context);
+    const respond = (keyspace: Keyspace): Reply => this.#localReply(keyspace);
+    this.polls = new MemberPolls(context, { request: LatestStampRequest, response: LatestStampReply, respond });
     this.#pending = new DeadlineQueue(firstOperationId(context));
   }
 
   flush(keyspace: Keyspace, sink: OutcomeSink): void {
-    const { db, writeRefusal } = keyspace;
+    const { writeRefusal } = keyspace;
     if (writeRefusal !== undefined) return sink.complete(writeRefusal);
     this.polls.begin({
-      send: (peer, id) =>
-        this.#context.send(
-          peer,
-          this.#context.codec.encode(LatestStampRequest, { id, epoch: this.#context.epoch, db }),
-        ),
-      localResponse: () => this.#localReply(keyspace),
+      keyspace,
+      query: () => ({}),
       shortfall: replies => missingReadQuorum(keyspace, 0, SLOT_COUNT - 1, peer => replies.get(peer)?.counts === true),
       done: replies => this.#begin(keyspace, replies.values(), sink),
       fail: reason => sink.complete({ status: 'unavailable', reason }),
@@ -68,12 +65,6 @@ export class Flushes {
   /** For eviction: flushes the records up to a timestamp in the past, without waiting for any member. */
   flushUpTo(keyspace: Keyspace, stamp: Stamp): void {
     if (keyspace.flush({ actor: this.#context.self, stamp })) this.#spread(keyspace);
-  }
-
-  onRequest(from: Peer, { id, epoch, db }: LatestStampRequest): void {
-    const keyspace = this.#context.keyspaces.get(db);
-    if (keyspace === undefined || !isOfThisEpoch(this.#context, from, epoch)) return;
-    this.#context.send(from, this.#context.codec.encode(LatestStampReply, { id, ...this.#localReply(keyspace) }));
   }
 
   /** Receives a flush from a peer. If it is new, this node applies it and notifies all others. */

@@ -5,7 +5,7 @@ import { type ScanPosition, scanPositionOf, slotAt } from '../../../storage/oper
 import { keysInSlot } from '../../crdt/all-keys.ts';
 import { CountedKeys, CountKeys, emptyCounts } from '../../wire/key-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
-import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
+import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { KeyLister } from './key-lister.ts';
 import { MemberPolls } from './member-polls.ts';
 import { missingReadQuorum } from './slot-quorums.ts';
@@ -21,37 +21,25 @@ const PAGE_KEYS = 1000;
  * have the same digest, their count is correct. The keys of the other slots are listed.
  */
 export class KeyCounter {
-  readonly #context: ReplicationContext;
-  readonly polls: MemberPolls<Reply>;
+  readonly polls: MemberPolls<object, Reply>;
   readonly #lister: KeyLister;
 
   constructor(context: ReplicationContext, lister: KeyLister) {
-    this.#context = context;
-    this.polls = new MemberPolls(context);
+    this.polls = new MemberPolls(context, { request: CountKeys, response: CountedKeys, respond: countHere });
     this.#lister = lister;
   }
 
   /** `done` is called once, possibly synchronously. */
   count(keyspace: Keyspace, done: CountDone): void {
-    const { db } = keyspace;
     this.polls.begin({
+      keyspace,
       level: keyspace.policy.read,
-      send: (peer, id) => {
-        const { epoch, send } = this.#context;
-        return send(peer, this.#context.codec.encode(CountKeys, { id, epoch, db }));
-      },
-      localResponse: () => countHere(keyspace),
+      query: () => ({}),
       shortfall: replies =>
         missingReadQuorum(keyspace, 0, SLOT_COUNT - 1, (peer, slot) => replies.get(peer)?.incomplete[slot] === 0),
       done: replies => this.#sum(keyspace, replies, done),
       fail: unavailable => done({ unavailable }),
     });
-  }
-
-  onCount(from: Peer, { id, epoch, db }: CountKeys): void {
-    const keyspace = this.#context.keyspaces.get(db);
-    if (keyspace === undefined || !isOfThisEpoch(this.#context, from, epoch)) return;
-    this.#context.send(from, this.#context.codec.encode(CountedKeys, { id, ...countHere(keyspace) }));
   }
 
   #sum(keyspace: Keyspace, replies: ReadonlyMap<Peer, Reply>, done: CountDone): void {

@@ -5,12 +5,13 @@ import { END_OF_KEYS, type KeyPage, type ScanPosition, slotAt } from '../../../s
 import { pageOfKeys } from '../../crdt/all-keys.ts';
 import { ListedKeys, ListKeys } from '../../wire/key-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
-import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
+import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { type FindKey, keepLiveKeys } from './live-keys.ts';
 import { MemberPolls } from './member-polls.ts';
 import { mergeKeyLists } from './merge-key-lists.ts';
 import { missingReadQuorum } from './slot-quorums.ts';
 
+type Query = Pick<ListKeys, 'from' | 'limit'>;
 type Reply = Omit<ListedKeys, 'id'>;
 
 /**
@@ -22,27 +23,23 @@ type Reply = Omit<ListedKeys, 'id'>;
  */
 export class KeyLister {
   readonly #context: ReplicationContext;
-  readonly polls: MemberPolls<Reply>;
+  readonly polls: MemberPolls<Query, Reply>;
   readonly #find: FindKey;
 
   constructor(context: ReplicationContext, find: FindKey) {
     this.#context = context;
-    this.polls = new MemberPolls(context);
+    const respond = (keyspace: Keyspace, query: Query): Reply => this.#localReply(keyspace, query);
+    this.polls = new MemberPolls(context, { request: ListKeys, response: ListedKeys, respond });
     this.#find = find;
   }
 
   /** @param limit the approximate number of keys. `done` is called once, possibly synchronously. */
   list(keyspace: Keyspace, from: ScanPosition, limit: number, done: (page: KeyPage | Unavailable) => void): void {
     if (from >= END_OF_KEYS) return done({ keys: [], next: END_OF_KEYS });
-    const { db } = keyspace;
     this.polls.begin({
+      keyspace,
       level: keyspace.policy.read,
-      send: (peer, id) => {
-        const { epoch, send, codec } = this.#context;
-        const own = this.#limitOfMember(keyspace, limit);
-        return send(peer, codec.encode(ListKeys, { id, epoch, db, from, limit: own }));
-      },
-      localResponse: () => this.#localReply(keyspace, from, this.#limitOfMember(keyspace, limit)),
+      query: () => ({ from, limit: this.#limitOfMember(keyspace, limit) }),
       shortfall: replies => {
         const lastSlot = slotAt(endOf(replies) - 1);
         return missingReadQuorum(keyspace, slotAt(from), lastSlot, peer => replies.get(peer)?.counts === true);
@@ -52,19 +49,12 @@ export class KeyLister {
     });
   }
 
-  onList(from: Peer, { id, epoch, db, from: position, limit }: ListKeys): void {
-    const keyspace = this.#context.keyspaces.get(db);
-    if (keyspace === undefined || !isOfThisEpoch(this.#context, from, epoch)) return;
-    const reply = this.#localReply(keyspace, position, limit);
-    this.#context.send(from, this.#context.codec.encode(ListedKeys, { id, ...reply }));
-  }
-
   /** Each of M members holds N/M of the keys, so that fraction of the limit covers the same range. */
   #limitOfMember({ placement }: Keyspace, limit: number): number {
     return Math.ceil((limit * placement.replicaCount) / Math.max(placement.replicaCount, this.#context.peers.length));
   }
 
-  #localReply(keyspace: Keyspace, from: ScanPosition, limit: number): Reply {
+  #localReply(keyspace: Keyspace, { from, limit }: Query): Reply {
     const { placement, rebuild, readNeed } = keyspace;
     const wallMs = this.#context.clock.wallMs();
     const page = pageOfKeys(keyspace, from, limit, wallMs, slot => placement.ownsSlot(slot));
