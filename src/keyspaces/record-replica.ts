@@ -130,6 +130,7 @@ export abstract class RecordReplica {
   }
 }
 
+/** The sums over an engine's keyspaces. */
 export function gaugesOf(replicas: readonly RecordReplica[]): Partial<EngineGauges> {
   return {
     conflicts: sum(replicas.map(({ conflicts }) => conflicts.addedCount)),

@@ -1,6 +1,6 @@
 import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
-import type { Disk, DiskFailure } from '../../lib/ports/disk.ts';
+import type { Disk, DiskFailure, KeyRange } from '../../lib/ports/disk.ts';
 import { DiskTable } from '../../lib/ports/disk-tables.ts';
 import { onlyWhile, type Rewrite, type RewriteBudget, rangeOf } from '../../lib/rewrite.ts';
 import { dotsOf } from '../../storage/records/record.ts';
@@ -26,29 +26,27 @@ const PREFIX_BYTES = 3;
  */
 class FlushRepairTable implements FlushRepairJournal {
   readonly #disk: Disk;
-  readonly #from: Uint8Array;
-  readonly #to: Uint8Array;
+  readonly #range: KeyRange;
 
   constructor(disk: Disk, db: number) {
     this.#disk = disk;
-    this.#from = Uint8Array.of(DiskTable.mirrorFlushRepair, db);
-    this.#to = Uint8Array.of(DiskTable.mirrorFlushRepair, db + 1);
+    this.#range = rangeOf(DiskTable.mirrorFlushRepair, db);
   }
 
   added(repair: FlushRepair): void {
     const value = Buffer.alloc(8);
     value.writeDoubleBE(repair.kind === 'key' ? repair.newest : repair.atMs);
-    this.#disk.put(Buffer.concat([this.#from, Uint8Array.of(KINDS.indexOf(repair.kind)), repair.key]), value);
+    this.#disk.put(Buffer.concat([this.#range[0], Uint8Array.of(KINDS.indexOf(repair.kind)), repair.key]), value);
   }
 
   cleared(): void {
-    this.#disk.deleteRange(this.#from, this.#to);
+    this.#disk.deleteRange(...this.#range);
   }
 
   /** Skips corrupt entries, which no other node has. */
   read(done: (failure: DiskFailure | undefined, repairs: RepairList) => void): void {
     const repairs = newRepairList();
-    this.#disk.scan(this.#from, this.#to, {
+    this.#disk.scan(...this.#range, {
       entry: ({ key: diskKey, value }) => {
         const kind = KINDS[diskKey[PREFIX_BYTES - 1]!];
         const key = Buffer.from(diskKey.subarray(PREFIX_BYTES));
@@ -141,7 +139,6 @@ export class MirrorStorage implements EngineStorage {
     }
     const buffer = new BufferedChanges(this.#ports.disk);
     const bufferedRecords = new RecordTable(buffer, DiskTable.mirrorRecord, db, this.#host.actors);
-    const summary = new SummaryTable(this.#ports, db, this.#host);
     keyspace.store.setJournal(records);
     keyspace.setJournal({
       begin: () => keyspace.store.setJournal(bufferedRecords),
@@ -149,7 +146,7 @@ export class MirrorStorage implements EngineStorage {
         buffer.release();
         keyspace.store.setJournal(records);
       },
-      stateChanged: state => summary.stateChanged(state),
+      stateChanged: summaryWriter(this.#ports.disk, db, this.#host),
     });
     // Last, so that the node writes nothing while it is still starting.
     keyspace.flushRepairs.setJournal(repairs, storedRepairs);
@@ -200,7 +197,7 @@ export class MirrorStorage implements EngineStorage {
     const reader = new RecordReader(actors);
     const former = actor === undefined ? undefined : actors.intern(actor);
     const drop = (key: Uint8Array): void => void found.damaged.push(Uint8Array.from(key));
-    disk.scan(Uint8Array.of(DiskTable.mirrorRecord, db), Uint8Array.of(DiskTable.mirrorRecord, db + 1), {
+    disk.scan(...rangeOf(DiskTable.mirrorRecord, db), {
       entry: ({ bytes, keyAt, valueAt, end, key: diskKey }) => {
         try {
           const { key } = reader.key(bytes, keyAt, valueAt);
@@ -229,7 +226,7 @@ export class MirrorStorage implements EngineStorage {
 }
 
 /**
- * The summary vector of one keyspace on disk.
+ * Stores the summary vector of one keyspace on disk.
  *
  *     key    table u8 · db u8
  *     value  coverage u8 · actor (u16 length, UTF-8) · summary vector · during a catch-up, its progress
@@ -241,32 +238,21 @@ export class MirrorStorage implements EngineStorage {
  * too much. This process's own writes do not update it: recovery derives them from the records. Records
  * of other actors beyond the vector show that a catch-up is unfinished.
  */
-class SummaryTable {
-  readonly #ports: StoragePorts;
-  readonly #key: Uint8Array;
-  readonly #messages: MirrorMessages;
-  readonly #actor: string;
-  readonly #out = new ByteWriter();
-
-  constructor(ports: StoragePorts, db: number, { actors, actor }: EngineHost) {
-    this.#ports = ports;
-    this.#key = summaryKey(db);
-    this.#messages = new MirrorMessages(new RecordCodec(actors));
-    this.#actor = actor;
-  }
-
-  stateChanged({ coverage, summary, progress }: StoredState): void {
-    const out = this.#out;
+function summaryWriter(disk: Disk, db: number, { actors, actor }: EngineHost): (state: StoredState) => void {
+  const key = summaryKey(db);
+  const messages = new MirrorMessages(new RecordCodec(actors));
+  const out = new ByteWriter();
+  return ({ coverage, summary, progress }) => {
     out.reset();
     out.u8(COVERAGES.indexOf(coverage));
-    out.text(this.#actor);
-    this.#messages.writeSummary(out, summary);
-    if (progress !== undefined) this.#messages.writeProgress(out, progress);
-    this.#ports.disk.put(this.#key, out.view());
-  }
+    out.text(actor);
+    messages.writeSummary(out, summary);
+    if (progress !== undefined) messages.writeProgress(out, progress);
+    disk.put(key, out.view());
+  };
 }
 
-/** Decodes a value of `SummaryTable`. @throws MalformedMessageError */
+/** Decodes what `summaryWriter` has stored. @throws MalformedMessageError */
 export function readStoredSummary(codec: RecordCodec, value: Buffer): StoredSummary {
   const input = readerOf(value);
   const coverage = COVERAGES[input.u8()] ?? 'partial';

@@ -4,12 +4,9 @@ import { keyName } from '../../protocol/redis/key-limits.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
 import { afterFlush } from '../../storage/records/record.ts';
-import type { StringsAndCollections } from '../crdt/all-keys.ts';
-import type { RecordEvictor } from '../eviction/record-evictor.ts';
 import { liveRecordsOf } from '../eviction/record-sources.ts';
+import type { RecordReplica } from '../record-replica.ts';
 import type { Change } from './messages.ts';
-
-type Cache = StringsAndCollections & { readonly evictor: RecordEvictor };
 
 /**
  * A collection or counter of a cache that a flush has removed in part, until its rest is evicted.
@@ -25,7 +22,7 @@ export interface PartlyFlushedKey {
 }
 
 /** Call right after the flush. @returns undefined if nothing of the key remains. */
-export function restOf(cache: Cache, key: Buffer): PartlyFlushedKey | undefined {
+export function restOf(cache: RecordReplica, key: Buffer): PartlyFlushedKey | undefined {
   const newest = liveRefsOf(cache, key).reduce((max, ref) => Math.max(max, cache.store.records.stampOf(ref)), NO_STAMP);
   return newest > NO_STAMP ? { kind: 'key', key, newest } : undefined;
 }
@@ -49,14 +46,14 @@ export function keysPartlyFlushedOnArrival(
 }
 
 /** Evicts the key whole, unless its rest is gone: another node has then evicted it, and it may have been refilled. */
-export function evictRest(cache: Cache, { key, newest }: PartlyFlushedKey): void {
+export function evictRest(cache: RecordReplica, { key, newest }: PartlyFlushedKey): void {
   const { store, evictor } = cache;
   if (!liveRefsOf(cache, key).some(ref => store.records.beginningOf(ref) <= newest)) return;
   evictor.evictKey(key);
   evictor.evictedKeys++;
 }
 
-function liveRefsOf(cache: Cache, key: Buffer): readonly RecordRef[] {
+function liveRefsOf(cache: RecordReplica, key: Buffer): readonly RecordRef[] {
   const { store } = cache;
   const slot = slotOf(key);
   return liveRecordsOf(cache, key).map(recordKey => store.find(slot, store.hashOf(recordKey), recordKey));

@@ -4,6 +4,7 @@ import type { Disk, DiskEntry, DiskFailure } from '../../../lib/ports/disk.ts';
 import { DiskTable } from '../../../lib/ports/disk-tables.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { mergeRecreated } from '../../../storage/records/recreated-keys.ts';
+import { stampOf } from '../../../storage/records/versions.ts';
 import type { Recovered } from '../../engine-storage.ts';
 import { RecordReader, RecordTable } from '../../record-table.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';
@@ -100,7 +101,7 @@ export class Recovery {
 
   #restoreFlush({ key, value }: DiskEntry): void {
     const { db, flush } = readFlush(this.#codec, key, value);
-    this.#observe(flush.stamp);
+    this.#context.stamps.observe(flush.stamp);
     this.#context.keyspaces.get(db)?.flush(flush);
   }
 
@@ -110,7 +111,7 @@ export class Recovery {
     if (keyspace === undefined) return void this.#context.unconfiguredKeyspaces.add(db);
     if (!keyspace.durability.isOnDisk) return;
     const record = this.#reader.recordToStore(found.bytes, found.valueAt, found.end);
-    this.#observe(record.dot.stamp, record.expiry?.dot.stamp);
+    this.#context.stamps.observe(stampOf(record));
     keyspace.store.merge(slot, keyspace.store.hashOf(key), key, record);
     keyspace.vectors.repaired(slot);
     this.#records++;
@@ -122,7 +123,7 @@ export class Recovery {
     if (keyspace === undefined) return void this.#context.unconfiguredKeyspaces.add(db);
     if (!keyspace.durability.isOnDisk) return;
     const record = this.#reader.recordToStore(found.bytes, found.valueAt, found.end);
-    this.#observe(record.dot.stamp, record.expiry?.dot.stamp);
+    this.#context.stamps.observe(stampOf(record));
     const hash = keyspace.store.hashOf(key);
     if (!keyspace.placement.isWrittenHere(slot)) {
       keyspace.fallbackStore.merge(slot, hash, key, record);
@@ -149,9 +150,5 @@ export class Recovery {
     const keyspace = this.#context.keyspaces.get(db);
     if (keyspace?.durability.isOnDisk === true) keyspace.conflicts.restore(sequence, conflict);
     else this.#disk.delete(key);
-  }
-
-  #observe(stamp: number, expiryStamp = 0): void {
-    this.#context.stamps.observe(Math.max(stamp, expiryStamp));
   }
 }
