@@ -112,7 +112,16 @@ export class MessageRouter {
   }
 
   /** The messages that clients' reads and writes cause. */
-  #routeOperations({ context, replica, coordinator, forwarder, firstOwners, antiEntropy, fallback }: Receivers): void {
+  #routeOperations({
+    context,
+    replica,
+    coordinator,
+    vectorQueries,
+    forwarder,
+    firstOwners,
+    antiEntropy,
+    fallback,
+  }: Receivers): void {
     const { messages, batchMessages } = context;
     const { reads, writes } = coordinator;
     const [handlers, futureEpoch] = [this.#handlers, this.#futureEpoch];
@@ -146,8 +155,8 @@ export class MessageRouter {
     this.#on(CompareFields, (from, request) => reads.comparisons.onCompare(from, request));
     this.#on(DifferingFields, (from, reply) => reads.comparisons.onDiffering(from, reply));
     this.#on(FallbackRequest, (from, request) => fallback.onRequest(from, request, slotOf(request.key)));
-    this.#on(VectorQuery, (from, query) => receivers.vectorQueries.onQuery(from, query));
-    this.#on(VectorReply, (from, reply) => receivers.vectorQueries.onReply(from, reply));
+    this.#on(VectorQuery, (from, query) => vectorQueries.onQuery(from, query));
+    this.#on(VectorReply, (from, reply) => vectorQueries.onReply(from, reply));
     this.#on(Claim, (from, claim) => firstOwners.onClaim(from, claim));
     this.#on(Heartbeat, (from, heartbeat) => firstOwners.onHeartbeat(from, heartbeat));
     this.#on(LargeValueNotice, (from, { answers, id, bytes }) => {

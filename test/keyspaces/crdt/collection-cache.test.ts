@@ -40,7 +40,7 @@ describe('The cache of collections', () => {
   it('is prefetched with the index only while collections are in use', () => {
     const nodes = new CrdtNodes(1);
     const client = nodes.at('n1', db);
-    client.pipeline(['HSET a f 1', 'HSET b f 2']);
+    client.pipeline(['HSET a f 1', 'HSET b f 2', 'HGET a f']);
     const database = client.session.connection.selected.keyed!;
     const keys = [Buffer.from('a'), Buffer.from('b')];
     const follow = vi.spyOn(Prefetcher.prototype, 'follow');

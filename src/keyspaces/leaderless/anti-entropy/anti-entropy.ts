@@ -189,7 +189,7 @@ export class AntiEntropy {
   }
 
   /** Merges what a former owner still has of a slot that this node owns. `ended` is called once. */
-  fetch(keyspace: Keyspace, peer: Peer, slot: number, ended: (isMerged: boolean) => void): void {
+  fetchSlot(keyspace: Keyspace, peer: Peer, slot: number, ended: (isMerged: boolean) => void): void {
     const schedule = new SyncSchedule(keyspace, peer, Uint16Array.of(slot), sent => ended(sent !== undefined));
     schedule.isFetch = true;
     this.#scheduler.add(schedule);

@@ -14,8 +14,7 @@ import {
   type SlotVector,
   type VectorEntry,
 } from '../../../storage/records/slot-vector.ts';
-import type { Keyspace } from '../keyspace/keyspace.ts';
-import type { ReplicationContext } from '../keyspace/replication-context.ts';
+import type { NodeView, ReplicaView } from './replica-view.ts';
 import { type MergedRound, SyncMarks } from './sync-marks.ts';
 
 /** A slot's row is one cache line: the last own write, the last repair, and three pairs of a writer and its timestamp. */
@@ -42,13 +41,13 @@ interface Run {
  */
 export class SlotVectors {
   readonly marks: SyncMarks;
-  readonly #context: ReplicationContext;
-  readonly #keyspace: Keyspace;
+  readonly #context: NodeView;
+  readonly #keyspace: ReplicaView;
   #rows: Float64Array | undefined;
   /** The latest run of each writer and slot, by `actor × SLOT_COUNT + slot`. */
   readonly #runs = new Map<number, Run>();
 
-  constructor(context: ReplicationContext, keyspace: Keyspace) {
+  constructor(context: NodeView, keyspace: ReplicaView) {
     this.#context = context;
     this.#keyspace = keyspace;
     this.marks = new SyncMarks(context, keyspace);
@@ -58,6 +57,11 @@ export class SlotVectors {
   get #table(): Float64Array {
     this.#rows ??= new Float64Array(SLOT_COUNT * ROW);
     return this.#rows;
+  }
+
+  /** Whether a session can have seen anything here. */
+  get isInUse(): boolean {
+    return this.#keyspace.hasSessions && (this.#rows !== undefined || this.#keyspace.store.flushedUpTo > NO_STAMP);
   }
 
   /** Records a write of this process. @returns `StoredRecord.previous`, if the replicas can use it. */

@@ -6,8 +6,7 @@ import { bisect } from '../../../lib/bisect.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
 import { EVERY_SLOT } from '../../../storage/records/slot-vector.ts';
 import type { Loss, MarkReport } from '../../wire/session-messages.ts';
-import type { Keyspace } from '../keyspace/keyspace.ts';
-import type { ReplicationContext } from '../keyspace/replication-context.ts';
+import type { NodeView, ReplicaView } from './replica-view.ts';
 
 /** Two clocks may each be off by `max-clock-drift`, and the estimate of that has an error too. */
 const DRIFTS_OF_MARGIN = 3;
@@ -35,8 +34,8 @@ export interface MergedRound {
  */
 export class SyncMarks {
   floor: Stamp = NO_STAMP;
-  readonly #context: ReplicationContext;
-  readonly #keyspace: Keyspace;
+  readonly #context: NodeView;
+  readonly #keyspace: ReplicaView;
   /** For the latest lists of common slots, which differ during a ring change. The latest process comes last. */
   readonly #marks = new Map<ActorIndex, readonly { readonly stamp: Stamp; readonly slots: Uint16Array }[]>();
   /** By the other owners: this node's last mark of each, each one's last report, and the floor of the last round. */
@@ -47,7 +46,7 @@ export class SyncMarks {
   #losses: readonly Loss[] = [];
   #hasRecordedOwnLoss = false;
 
-  constructor(context: ReplicationContext, keyspace: Keyspace) {
+  constructor(context: NodeView, keyspace: ReplicaView) {
     this.#context = context;
     this.#keyspace = keyspace;
     this.#setOwners();

@@ -73,7 +73,7 @@ export class VectorQueries {
       if (answer.state !== 'incomplete' || isOwner(from) || fetching.has(from) || verdict() !== undefined) return;
       // Reads go only to owners, so what a former owner has yet to hand off must come here.
       fetching.add(from);
-      this.#antiEntropy.fetch(keyspace, from, slot, isMerged => {
+      this.#antiEntropy.fetchSlot(keyspace, from, slot, isMerged => {
         fetching.delete(from);
         if (isMerged) answers.set(from, { ...answer, state: 'empty' });
         this.#polls.recheck();
@@ -203,7 +203,9 @@ export class VectorQueries {
     const { keyspaces, self, limits } = this.#context;
     if (this.#handingOver !== undefined) return this.#handingOver.size > 0;
     const canQuery = this.#context.clusterVersion() >= SINCE.slotVectors;
-    const left = new Set(keyspaces.values().filter(each => canQuery && each.hasSessions && !each.rebuild.slotsLeft));
+    const left = new Set(
+      keyspaces.values().filter(each => canQuery && each.vectors.isInUse && !each.rebuild.slotsLeft),
+    );
     this.#handingOver = left;
     for (const keyspace of left) {
       const holdings = { kind: 'holdings', actor: self, stamp: keyspace.vectors.marks.now() } as const;

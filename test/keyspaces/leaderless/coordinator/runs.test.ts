@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { MessageType } from '../../../../src/keyspaces/wire/message-type.ts';
 import type { NodeOptions } from '../../../../src/node/node-options.ts';
 import { leaderlessOf } from '../../../../src/sim/checkers/stored-keyspace.ts';
 import { asRelease080 } from '../../../node/test-nodes.ts';
@@ -73,7 +74,8 @@ describe.each([0, 1])('in database %i', db => {
     const [own, other] = [keysAt(nodes, 'n1', 20), keysAt(nodes, 'n2', 3)];
     const client = nodes.at('n1', db);
     client.pipeline([...own, ...other].map(key => `SET ${key} old`));
-    nodes.isRefused = ({ from, to, bytes }) => from === 'n2' && to === 'n1' && bytes.includes('new');
+    nodes.isRefused = ({ from, to, bytes }) =>
+      from === 'n2' && to === 'n1' && bytes[0] !== MessageType.readReply && bytes.includes('new');
     client.pipeline(other.map(key => `SET ${key} new`));
     expect(client.pipeline(other.map(key => `GET ${key}`))).toBe('$3 new $3 new $3 new');
   });
