@@ -291,10 +291,9 @@ export class FieldOrder {
     );
   }
 
-  /** Session guarantees do not cover flushes that ran on another node (`docs/using/sessions.md`). */
   #isInSession(field: Field, earlier: FieldOperation, later: FieldOperation): boolean {
-    const { command, startMs } = earlier;
-    if (!this.#hasSessions || command === 'flush') return false;
+    const { startMs } = earlier;
+    if (!this.#hasSessions) return false;
     const session = this.#sessions.get(later.connection);
     if (session === undefined || startMs <= field.givenUpToMs) return false;
     const found = session.found.get(field);

@@ -3,39 +3,15 @@ import { stampAt } from '../../../../src/cluster/clocks/hybrid-clock.ts';
 import { SlotVectors } from '../../../../src/keyspaces/leaderless/sessions/slot-vectors.ts';
 import { SyncMarks } from '../../../../src/keyspaces/leaderless/sessions/sync-marks.ts';
 import { MessageType } from '../../../../src/keyspaces/wire/message-type.ts';
-import type { Client } from '../../../node/linked-nodes.ts';
 import { asRelease080, type Envelope } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
 import { plant } from '../../../support/plant.ts';
 import { CrdtNodes, plain } from '../../crdt/crdt-nodes.ts';
 import { EVENTUAL } from '../test-network.ts';
+import { keysUpTo, restart, resume, tokenOf, valuesOf, whileLosing } from './session-nodes.ts';
 
 const STALE = /^-STALE this session has seen data.* that the reachable replicas may lack$/;
 const LOST = /^-STALE this session has seen data that may have been lost with n1$/;
-
-const tokenOf = (client: Client): string => plain(client.call('COTERIE SESSION'));
-const resume = (nodes: CrdtNodes, name: string, token: string): Client =>
-  nodes.client(name, `COTERIE SESSION ${token}`);
-const keysUpTo = (count: number): readonly string[] => Array.from({ length: count }, (_, i) => `key${i}`);
-const isData = ({ bytes }: Envelope): boolean => bytes[0] !== MessageType.control;
-
-function whileLosing<T>(nodes: CrdtNodes, lost: (envelope: Envelope) => boolean, action: () => T): T {
-  const before = nodes.lost;
-  nodes.lost = envelope => isData(envelope) && lost(envelope);
-  const result = action();
-  nodes.lost = before;
-  return result;
-}
-
-/** Restarts a node, whose memory is lost, and lets it rebuild. */
-function restart(nodes: CrdtNodes, name: string, downMs = 0): void {
-  nodes.crash(name);
-  nodes.advance(downMs);
-  nodes.start(name);
-  nodes.advance(100);
-  nodes.connect(name);
-  nodes.advance(3_000);
-}
 
 /** n3 misses the first of two writes to one slot. */
 function readAfterGap(): string {
@@ -96,7 +72,7 @@ function readsAfterRollingRestart(keys: readonly string[]): readonly string[] {
   nodes.crash('n1');
   nodes.advance(5_000);
   const client = resume(nodes, 'n3', token);
-  return [...new Set(keys.map(key => plain(client.call(`GET ${key}`))))];
+  return valuesOf(client, keys);
 }
 
 /** A session writes more slots than a token carries, while n3 receives nothing. */
@@ -111,7 +87,7 @@ function readsOnLaggingNode(): readonly string[] {
   expect(token.length).toBeLessThan(1_000);
   nodes.crash('n1');
   const client = resume(nodes, 'n3', token);
-  return [...new Set(keys.map(key => plain(client.call(`GET ${key}`))))];
+  return valuesOf(client, keys);
 }
 
 describe('a session', () => {
@@ -195,7 +171,7 @@ describe('a session', () => {
           for (const key of keys) client.call(`SET ${key} new`);
         },
       );
-      expect([...new Set(keys.map(key => plain(client.call(`GET ${key}`))))]).toEqual(['new']);
+      expect(valuesOf(client, keys)).toEqual(['new']);
       expect(tokenOf(client).length).toBeLessThan(1_000);
     },
   );
