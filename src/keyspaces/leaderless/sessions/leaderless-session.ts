@@ -20,13 +20,14 @@ import { decodeToken, encodeToken } from '../../wire/former-sessions.ts';
 import { TokenPart, type VectorOfSlot } from '../../wire/session-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
-import { type Answer, type Answers, LOST, type VectorQueries } from './vector-queries.ts';
+import type { Answers, VectorQueries } from './vector-queries.ts';
+import { type Answer, LOST } from './witness-search.ts';
 
 /** A connection compacts its vectors at this many slots, to half as many. */
 const MAX_SLOTS = 256;
 /** It also does so when a vector has grown to this many entries, which restarts of the slot's writers add. */
 const MAX_ENTRIES = 8;
-/** A token with this many slots has about 700 characters. */
+/** Each takes up to 60 characters of a token, besides the names of the processes. */
 const MAX_SLOTS_IN_TOKEN = 16;
 
 /**
