@@ -1,14 +1,15 @@
 import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 
-export const ENTRY_KINDS = ['writes', 'holdings', 'lag'] as const;
+export const ENTRY_KINDS = ['writes', 'holdings', 'lag', 'flush'] as const;
 
 /**
  * Stands for some records of one slot.
  *
  * - `writes`: all that the process `actor` has written up to `stamp`.
  * - `holdings`: all that it held when its clock read `stamp`, whoever wrote them.
- * - `lag`: some records up to `stamp` that the node named `actor` may lack, and that the other owners have.
+ * - `lag`: some records up to `stamp` that the node named `actor` may lack, and that at least two owners have.
+ * - `flush`: the flush at `stamp`, of which the process `actor` knew.
  */
 export interface VectorEntry extends Dot {
   readonly kind: (typeof ENTRY_KINDS)[number];

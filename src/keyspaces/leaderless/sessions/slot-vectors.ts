@@ -137,9 +137,10 @@ export class SlotVectors {
     const { self } = this.#context;
     const since = this.marks.sharedUpTo(peer);
     const row = slot === EVERY_SLOT ? undefined : this.#rows?.subarray(slot * ROW, (slot + 1) * ROW);
-    const held = Math.max(row?.[REPAIRED] ?? NO_STAMP, this.#keyspace.store.flushedUpTo);
-    const vector: VectorEntry[] = held > since ? [{ kind: 'holdings', actor: self, stamp: held }] : [];
+    const { flushedUpTo } = this.#keyspace.store;
+    const vector: VectorEntry[] = flushedUpTo > since ? [{ kind: 'flush', actor: self, stamp: flushedUpTo }] : [];
     if (row === undefined) return vector;
+    if (row[REPAIRED]! > since) vector.push({ kind: 'holdings', actor: self, stamp: row[REPAIRED]! });
     if (row[OWN]! > since) vector.push({ kind: 'writes', actor: self, stamp: row[OWN]! });
     for (let at = FIRST_WRITER; at < ROW; at += 2)
       if (row[at + 1]! > since) vector.push({ kind: 'writes', actor: row[at]!, stamp: row[at + 1]! });
@@ -191,8 +192,7 @@ export class SlotVectors {
     if (actor === this.#context.self || stamp <= this.#keyspace.store.flushedUpTo) return true;
     if (kind === 'writes' && slot !== EVERY_SLOT && stamp <= this.#writesUpTo(slot, actor)) return true;
     if (stamp <= this.marks.markOf(actor, slot)) return true;
-    const hasSurvivors = stamp <= this.marks.floor || this.marks.hasSuccessorOf(entry, slot);
-    return hasSurvivors && this.#isComplete(slot) && !this.marks.mayBeLost(entry);
+    return this.#isComplete(slot) && this.marks.hasSurvivorsOf(entry, slot) && !this.marks.mayBeLost(entry);
   }
 
   readonly #isOwnLag = ({ kind, actor, stamp }: VectorEntry): boolean => {

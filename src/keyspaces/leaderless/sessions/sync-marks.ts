@@ -4,7 +4,7 @@ import type { Dot } from '../../../cluster/clocks/vector-clock.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { bisect } from '../../../lib/bisect.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
-import { EVERY_SLOT } from '../../../storage/records/slot-vector.ts';
+import { EVERY_SLOT, type VectorEntry } from '../../../storage/records/slot-vector.ts';
 import type { Loss, MarkReport } from '../../wire/session-messages.ts';
 import type { NodeView, ReplicaView } from './replica-view.ts';
 
@@ -69,16 +69,23 @@ export class SyncMarks {
     return Math.min(...this.#owners.values().map(({ mark }) => mark?.stamp ?? NO_STAMP));
   }
 
-  /**
-   * Whether this replica is, or has merged, a later process of the node. Such a process has what its predecessors had,
-   * except for losses, of which the rounds tell.
-   */
-  hasSuccessorOf({ actor, stamp }: Dot, slot: number): boolean {
+  /** Whether this replica has all of the entry's records in the slot that still exist. */
+  hasSurvivorsOf({ kind, actor, stamp }: VectorEntry, slot: number): boolean {
     const { actors, processes, here } = this.#context;
+    if (stamp <= this.floor) return true;
+    // A later process of a node has what is left of its predecessors' records. The rounds tell of losses.
     const node = nodeOfActor(actors.nameOf(actor));
     if (node === here.name) return this.lowestMark > NO_STAMP;
     const successor = processes.actorOf(node);
-    return successor !== undefined && stamp <= this.markOf(actors.intern(successor), slot);
+    if (successor !== undefined && stamp <= this.markOf(actors.intern(successor), slot)) return true;
+    // A round that gives a floor follows all handoffs, so after those of this epoch only owners can have more.
+    if (kind === 'flush' || slot === EVERY_SLOT || this.#lowestFloor === NO_STAMP) return false;
+    return !this.#keyspace.placement.writersOf(slot).some(({ name }) => name === node);
+  }
+
+  /** The floor that the rounds of this epoch give. */
+  get #lowestFloor(): Stamp {
+    return Math.min(...this.#owners.values().map(({ floor }) => floor));
   }
 
   /** The peer, or by default every other owner, has all that this replica has up to this timestamp. */
@@ -143,7 +150,7 @@ export class SyncMarks {
       for (const loss of report.losses) this.#addLoss(loss);
     }
     if (epoch === this.#context.epoch) owner.floor = floor;
-    this.floor = Math.max(this.floor, Math.min(...this.#owners.values().map(each => each.floor)));
+    this.floor = Math.max(this.floor, this.#lowestFloor);
   }
 
   ringChanged(): void {

@@ -98,6 +98,14 @@ describe('a session gets no STALE', SLOW, () => {
     expect(readsAfterCutover()).toEqual(NEW);
   });
 
+  it('in the slots of other nodes, for what it has seen on one node, while an owner is down', () => {
+    const [nodes, keys] = [new CrdtNodes(4), keysUpTo(100)];
+    nodes.advance(20_000);
+    const token = tokenWithHoldings(nodes, keys);
+    stop(nodes, 'n1');
+    expect(valuesOf(resume(nodes, 'n3', token), keys)).toEqual(NEW);
+  });
+
   it('if its witness ends before it is read, and another owner has the write', () => {
     const nodes = new CrdtNodes();
     const token = whileLosing(
@@ -116,6 +124,21 @@ describe('a session gets no STALE', SLOW, () => {
     expect(plain(client.call('GET k'))).toBe('new');
   });
 });
+
+it(
+  'a session does not see the keys of its flush on an owner that has missed it, whichever node has run it',
+  SLOW,
+  () => {
+    const [nodes, keys] = [new CrdtNodes(4), keysUpTo(30)];
+    nodes.client('n1', ...setAll(keys));
+    nodes.advance(20_000);
+    nodes.disconnect('n3');
+    const token = tokenOf(nodes.client('n4', 'FLUSHDB'));
+    const values = valuesOf(resume(nodes, 'n3', token), keys);
+    expect(values).toEqual(WITH_STALE);
+    expect(values).not.toContain('new');
+  },
+);
 
 it('a session gets one STALE for all slots that have lost data with a node', () => {
   const [nodes, keys] = [new CrdtNodes(), keysUpTo(10).map(key => `{${key}}`)];
