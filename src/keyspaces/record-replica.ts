@@ -54,7 +54,9 @@ export abstract class RecordReplica {
     this.collections = new CrdtCollections(this.store, this.conflicts, host);
   }
 
-  /** Call this before the first command or tick. Eviction and expiry replicate their deletions through the arguments. */
+  /**
+   * Call this before the first command or tick. Eviction and expiry replicate their deletions through the arguments.
+   */
   start(ports: EvictorPorts, sweep: Sweep): void {
     const { host, db } = this;
     const publisher = () => host.keyspaceEvents.publisherOfExpired(db, slot => this.placement.replicasOf(slot));
@@ -122,7 +124,9 @@ export abstract class RecordReplica {
     return valueBytes < this.#minPeerFreeBytes;
   }
 
-  /** Caches the least free memory that any member has reported. Called at each tick, to keep the loop off the SET path. */
+  /**
+   * Caches the least free memory that any member has reported. Called at each tick, to keep the loop off the SET path.
+   */
   updatePeerFreeBytes(peers: readonly Peer[]): void {
     let least = Number.POSITIVE_INFINITY;
     for (const { freeBytes } of peers) if (freeBytes.size > 0) least = Math.min(least, freeBytes.get(this.db) ?? least);

@@ -11,7 +11,9 @@ import { packageVersion } from '../package-version.ts';
 import type { Certificates } from '../tls/certificates.ts';
 import type { DescriptorBudget } from './open-files.ts';
 
-/** A getter for a setting that every write reads. A `Config` is a hash table in V8, so it is read only after a change. */
+/**
+ * A getter for a setting that every write reads. A `Config` is a hash table in V8, so it is read only after a change.
+ */
 function derived<T>(live: LiveConfig, derive: (config: Config) => T): () => T {
   let [config, value] = [live.current, derive(live.current)];
   return () => {

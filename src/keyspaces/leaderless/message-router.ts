@@ -235,7 +235,9 @@ export class MessageRouter {
     return write !== undefined && write.epoch <= epoch ? write : undefined;
   }
 
-  /** Handles the messages in order, so a client gets its reply only when the records that precede it are stored here. */
+  /**
+   * Handles the messages in order, so a client gets its reply only when the records that precede it are stored here.
+   */
   #receiveGroup(from: Peer, { messages, keys, db }: Group): void {
     const { context, forwarder, forwardServer, replica } = this.#receivers;
     const prefetcher = keys.length > 1 ? context.keyspaces.get(db)?.store.prefetcher : undefined;

@@ -98,7 +98,8 @@ export class Transactions {
   }
 
   /**
-   * Runs a call that only reads, while there are no keyspace events. The caller counts it as a hit if it uses the outcome.
+   * Runs a call that only reads, while there are no keyspace events. The caller counts it as a hit if it uses the
+   * outcome.
    *
    * @returns undefined if the key does not exist.
    */

@@ -84,7 +84,9 @@ export const TokenPart = layout<readonly VectorOfSlot[]>(0xff, {
       .flatMap(({ actor, entries }) => entries.map(({ slot, ...entry }) => ({ slot, vector: [{ actor, ...entry }] }))),
 });
 
-/** Queries a replica for the entries that it cannot prove to have. `isStopping` also asks it to merge from the sender. */
+/**
+ * Queries a replica for the entries that it cannot prove to have. `isStopping` also asks it to merge from the sender.
+ */
 export const VectorQuery = layout(
   MessageType.vectorQuery,
   struct({ id: natural, db: u8, isStopping: boolean, slots: slotVectors }),

@@ -66,7 +66,10 @@ class ReadRun implements TentativeReads {
   /** The connection may select another keyspace or level before the run ends. */
   readonly #database: KeyedDatabase;
   readonly #need: ReplicaCount;
-  /** For each read: its slot, the key of a `GET` or the transaction of another command, and where its reply ends in `encoded`. */
+  /**
+   * For each read: its slot, the key of a `GET` or the transaction of another command, and where its reply ends in
+   * `encoded`.
+   */
   readonly #slots: number[] = [];
   readonly #reads: (Buffer | SlotTransaction)[] = [];
   readonly #ends: number[] = [];

@@ -1,4 +1,7 @@
-/** Searching this many numbers costs less than a `Map`, which is rebuilt several times as a pipeline fills and drains it. */
+/**
+ * Searching this many numbers costs less than a `Map`, which is rebuilt several times as a pipeline fills and drains
+ * it.
+ */
 const MAX_SINGLES = 32;
 
 /** A sparse counter per slot. */

@@ -129,7 +129,10 @@ function lengthOf(input: ByteReader): number {
   return length;
 }
 
-/** A sum on its way from or to a `bigint`, aligned to the end. Each operation on a `bigint` allocates, so it takes 64 bits. */
+/**
+ * A sum on its way from or to a `bigint`, aligned to the end. Each operation on a `bigint` allocates, so it takes 64
+ * bits.
+ */
 const SUM = new Uint8Array(256);
 const SUM_WORDS = new DataView(SUM.buffer);
 

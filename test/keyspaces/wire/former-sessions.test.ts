@@ -9,7 +9,10 @@ const actors = new Actors();
 const [n1, n2] = [actors.intern('n1.01'), actors.intern('n2.02')];
 const records = new RecordCodec(actors);
 
-/** Written by release 0.8.0: a holder, a value, a tombstone, an expiring value, and collections with and without a digest. */
+/**
+ * Written by release 0.8.0: a holder, a value, a tombstone, an expiring value, and collections with and without a
+ * digest.
+ */
 const TOKEN = Buffer.from(
   '010002056e312e3031056e322e3032000100000007000140b0000000000000400200000007000140b0010000000000800300000007000040b002000000000040b3880000000000426d1a94a2000000c00400000007000140b003000000000001010000000100000002c00000000007000140b0040000000000000040c1940000000000',
   'hex',

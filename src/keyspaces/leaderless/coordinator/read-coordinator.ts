@@ -51,7 +51,8 @@ const FOUND: ReadResult = { status: 'found', reason: '', everyReplicaResponded: 
  *
  * It queries only as many replicas as it needs, and skips slow ones. When a response is late, it queries the others too
  * (a hedged request, or speculative retry). `ReadQuorum` decides when the responses suffice. A session's witnesses must
- * respond too. At a local level, other regions are queried only for the session's sake, or at `local-one` if no owner in this region can respond.
+ * respond too. At a local level, other regions are queried only for the session's sake, or at `local-one` if no owner
+ * in this region can respond.
  */
 export class ReadCoordinator {
   readonly #context: ReplicationContext;
@@ -307,7 +308,8 @@ export class ReadCoordinator {
       case 'inconclusive':
         return this.#finish(read);
       case 'behind-session': {
-        const reason = `this session has seen data on ${nodeOfActor(this.#silentWitnessOf(read)!)}, which does not answer`;
+        const node = nodeOfActor(this.#silentWitnessOf(read)!);
+        const reason = `this session has seen data on ${node} that the reachable replicas may lack`;
         return read.done({ status: 'stale', reason, everyReplicaResponded: false });
       }
       case 'below-quorum': {

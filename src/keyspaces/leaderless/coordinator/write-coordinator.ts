@@ -116,7 +116,8 @@ export class WriteCoordinator {
 
   /**
    * Writes the records that one command changes, all or none. Each is replicated like a key of its own, but those of a
-   * transaction in one message. The sink gets `outcome` when `need` replicas have each of them, or else the first failure.
+   * transaction in one message. The sink gets `outcome` when `need` replicas have each of them, or else the first
+   * failure.
    *
    * @param refused is called before the sink if none is written.
    * @param hasWritten whether the command has already written. It cannot run again, so it never waits for disk space.

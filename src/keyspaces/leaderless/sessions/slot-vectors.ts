@@ -17,7 +17,9 @@ import {
 import type { NodeView, ReplicaView } from './replica-view.ts';
 import { type MergedRound, SyncMarks } from './sync-marks.ts';
 
-/** A slot's row is one cache line: the last own write, the last repair, and three pairs of a writer and its timestamp. */
+/**
+ * A slot's row is one cache line: the last own write, the last repair, and three pairs of a writer and its timestamp.
+ */
 const [OWN, REPAIRED, FIRST_WRITER, ROW] = [0, 1, 2, 8];
 
 /** Consecutive writes that have arrived after a missing one: those above `from`, up to `to`. */
