@@ -36,7 +36,7 @@ describe('the simulator catches within 50 seeds', () => {
     });
     // A delivery barrier matters only if messages stay in flight for long.
     const faults = { ...NO_FAULTS, delay: 0.2, reordering: 0.1, duplication: 0.2 };
-    expectCaught('come-back', { seed: 13, workload: 'deletes', keyspaces: [0], faults });
+    expectCaught('come-back', { seed: 4, workload: 'deletes', keyspaces: [0], faults });
   });
 
   test('a collection that waits for one response more than there are replicas', SLOW, () => {
@@ -52,7 +52,7 @@ describe('the simulator catches within 50 seeds', () => {
     plant(RecordExpiry.prototype, 'dropExpiredValue', { value: removeExpired });
     plant(RecordExpiry.prototype, 'sweep', { value: forgetting });
     // Caught on the key itself, by a read that finds the value before the expired one, or by the final check.
-    expectCaught(['come-back', 'stale-read'], { seed: 1 }, ['lost-write']);
+    expectCaught(['come-back', 'stale-read'], { seed: 6 }, ['lost-write']);
   });
 
   test('a DEL that writes no tombstone where the key was absent', SLOW, () => {

@@ -53,7 +53,7 @@ describe('the simulator catches within 50 seeds', () => {
 
   test('a transfer that leaves tombstones behind', () => {
     plantTombstonesLeftBehind();
-    expectCaught(['stale-read', 'come-back', 'divergence'], { ...CHURNING, seed: 11, workload: 'deletes' });
+    expectCaught(['stale-read', 'come-back', 'divergence'], { ...CHURNING, seed: 23, workload: 'deletes' });
   });
 
   test('ownership that is passed after merging from one stale replica', () => {

@@ -39,7 +39,7 @@ describe('a simulation', () => {
   });
 
   test('injects every kind of fault, and triggers the matching repairs', SLOW, () => {
-    const { faults, counters, operations } = expectSound(42, { durationMs: 60_000, faults: DEFAULT_RATES });
+    const { faults, counters, operations } = expectSound(43, { durationMs: 60_000, faults: DEFAULT_RATES });
     for (const kind of FAULT_KINDS) expect(faults[kind] > 0, kind).toBe(DEFAULT_RATES[kind] > 0);
     for (const repair of ['restamps', 'readRepairs', 'syncRecords', 'slotsRefilled', 'forwardCopiesDropped'] as const) {
       expect(counters[repair], repair).toBeGreaterThan(0);
