@@ -26,8 +26,11 @@ const PAUSE_MS = 200;
 export const TEMPORARY =
   /^(?:UNAVAILABLE|INDETERMINATE|LOADING|CLUSTERDOWN) |max retries per request|Connection is closed/;
 
-/** Database 0 acknowledges a field that only one node has. While that node is down, the session is refused. */
-const HOLDER_IS_DOWN = /^STALE this session has seen fields of the key on /;
+/**
+ * Nodes of 0.8.0 cannot prove that they have what another has served. So a session of database 0 is refused while that
+ * node is down, by a coordinator of either version.
+ */
+const HOLDER_IS_DOWN = /^STALE this session (?:has seen (?:fields of the key|data)|may have seen a newer .* key) on /;
 
 const SCRIPT = `
   local job = cjson.decode(ARGV[1])

@@ -12,6 +12,7 @@ import {
 } from '../../../commands/core/key-operation.ts';
 import { MalformedMessageError } from '../../../lib/byte-reader.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
+import { nodeOfActor } from '../../../lib/identifier.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
@@ -23,7 +24,12 @@ import {
   type OutcomeSink,
   outOfMemoryOn,
 } from '../../../storage/operations/outcome.ts';
-import { joinSlotVectors, NO_ENTRIES, type SlotVector } from '../../../storage/records/slot-vector.ts';
+import {
+  joinSlotVectors,
+  NO_ENTRIES,
+  type SlotVector,
+  type VectorEntry,
+} from '../../../storage/records/slot-vector.ts';
 import { forwardedFieldsMs } from '../../crdt/limits.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import { type Run, sinkOf } from '../../runs.ts';
@@ -373,13 +379,23 @@ export class Forwarder {
     const vectorOf = (operation: KeyOperation): SlotVector => {
       const { slot, session = NO_ENTRIES } = operation;
       const mayHaveSeen = dependsOnData(operation) && (keyspace.placement.ownsSlot(slot) || epoch !== firstEpoch);
-      return mayHaveSeen ? joinSlotVectors(keyspace.vectors.of(slot, to), session) : session;
+      const vector = mayHaveSeen ? joinSlotVectors(keyspace.vectors.of(slot, to), session) : session;
+      return this.#context.clusterVersion() >= SINCE.slotVectors ? vector : vector.map(this.#withRunningProcess);
     };
     const afterStamp = keyspace.hasSessions ? stamps.last : undefined;
     const sentAtMs = this.#context.clusterVersion() >= SINCE.forwardedRuns ? Math.floor(clock.wallMs()) : undefined;
     const sent = sentAtMs === undefined ? [{ ...operations[0]!, deadlineMs: undefined }] : operations;
     return forwardMessages.encodeForward({ id, actor, epoch, operations: sent, sentAtMs, afterStamp }, vectorOf);
   }
+
+  /** A node of 0.8.0 would wait for an ended process for ever. Its successor has what is left of its records. */
+  readonly #withRunningProcess = (entry: VectorEntry): VectorEntry => {
+    const { actors, peers, processes } = this.#context;
+    const node = nodeOfActor(actors.nameOf(entry.actor));
+    const isComplete = peers.some(({ name, rebuilding }) => name === node && !rebuilding);
+    const running = isComplete && entry.kind !== 'lag' ? processes.actorOf(node) : undefined;
+    return running === undefined ? entry : { ...entry, actor: actors.intern(running) };
+  };
 
   /** Coordinates locally, as a fallback replica or because this node now owns the slot. */
   #runHere({ keyspace, operation, operations, sink }: PendingForward, id: number): void {

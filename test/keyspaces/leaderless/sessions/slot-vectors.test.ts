@@ -247,6 +247,21 @@ describe('while a member may run release 0.8.0, a session', () => {
     expect(plain(resume(nodes, 'n3', token).call('GET k'))).toBe('new');
   });
 
+  it('names no ended process in the operations that it forwards', () => {
+    const nodes = asRelease080(() => new CrdtNodes(4));
+    const [client, keys] = [nodes.client('n4'), keysUpTo(30)];
+    for (const key of keys) client.call(`SET ${key} new`);
+    const ended = nodes.node('n1').actor;
+    restart(nodes, 'n1');
+    const named: Envelope[] = [];
+    const values = whileLosing(
+      nodes,
+      each => each.bytes[0] === MessageType.sessionForward && each.bytes.includes(ended) && named.push(each) < 0,
+      () => valuesOf(client, keys),
+    );
+    expect([values, named]).toEqual([['new'], []]);
+  });
+
   it('continues when the node that has run its scripts stops', () => {
     const nodes = asRelease080(() => new CrdtNodes());
     const [client, keys] = [nodes.client('n2'), keysUpTo(12)];
