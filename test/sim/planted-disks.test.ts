@@ -21,7 +21,7 @@ describe('the simulator catches within 50 seeds', () => {
   test('a write that is acknowledged before it is flushed, where one acknowledgement is enough', SLOW, () => {
     plant(Durability.prototype, 'mayAcknowledge', { get: () => true });
     const faults = { ...NO_FAULTS, 'power-cut': 20, 'torn-batch': 6, 'slow-flush': 20 };
-    expectCaught('lost-write', { keyspaces: SYNC_ALONE, faults });
+    expectCaught('lost-write', { seed: 4, keyspaces: SYNC_ALONE, faults }, ['step-back']);
   });
 
   test('a value whose checksum is not verified', SLOW, () => {

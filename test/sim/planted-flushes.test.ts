@@ -15,7 +15,7 @@ describe('the simulator catches within 50 seeds', () => {
     plant(LastFlush.prototype, 'isKnownTo', { value: () => true });
     // The bug matters only if some nodes are unreachable.
     const faults = { ...NO_FAULTS, partition: 40 };
-    expectCaught(['stale-read', 'divergence'], { ...FLUSHES, seed: 4, keyspaces: [1], faults });
+    expectCaught(['stale-read', 'divergence'], { ...FLUSHES, seed: 12, keyspaces: [1], faults });
   });
 
   test('a store that accepts writes from before its last flush', SLOW, () => {

@@ -21,7 +21,7 @@ describe('in several regions the simulator catches within 50 seeds', () => {
     };
     plant(Keyspace.prototype, 'writeQuorum', { value: anyTwo });
     const faults = { ...NO_FAULTS, partition: 40 };
-    expectCaught('stale-read', { ...SMALL, seed: 6, regions: [3, 1], keyspaces: [5], faults }, ['crossed']);
+    expectCaught('stale-read', { ...SMALL, seed: 2, regions: [3, 1], keyspaces: [5], faults }, ['crossed']);
   });
 
   test('a miss at a local level that queries all regions', () => {

@@ -68,7 +68,9 @@ function plantCounters(): void {
     },
   });
   plant(HybridClock.prototype, 'next', {
-    value(this: HybridClock) {
+    value(this: HybridClock, wallMs: number) {
+      // A rebuild takes such timestamps for its slot vectors, before the first write.
+      if (wallMs === 0 && !counts.has(this)) return 0;
       counts.set(this, countOf(this) + 1);
       return countOf(this);
     },

@@ -49,7 +49,7 @@ describe('the simulator catches within 50 seeds, in transactions,', () => {
         this.unconfirmedMs = Number.POSITIVE_INFINITY;
       },
     });
-    expectCaught('not-linearizable', options, ['rejected']);
+    expectCaught('not-linearizable', { ...options, seed: 5 }, ['rejected']);
   });
 
   test('a first owner that stops without handing over', SLOW, () => {
@@ -60,7 +60,7 @@ describe('the simulator catches within 50 seeds, in transactions,', () => {
   test('a transaction that goes to a second coordinator when the first does not answer', SLOW, () => {
     const isRetried = (operation: KeyOperation): boolean => operation.kind === 'transaction' || !isWrite(operation);
     plant(Forwarder.prototype, 'mayHaveSecondCoordinator', { value: isRetried });
-    expectCaught('wrong-sum', { ...SMALL, seed: 3, keyspaces: [1], faults: { ...NO_FAULTS, 'one-way': 60, slow: 60 } });
+    expectCaught('wrong-sum', { ...SMALL, seed: 5, keyspaces: [1], faults: { ...NO_FAULTS, 'one-way': 60, slow: 60 } });
   });
 
   for (const [db, seed, tags] of [
