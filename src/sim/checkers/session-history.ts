@@ -1,3 +1,4 @@
+import { LOST } from '../../keyspaces/leaderless/sessions/witness-search.ts';
 import { isLocal, SIMULATED_KEYSPACES } from '../options.ts';
 import type { Report } from '../violation.ts';
 import type { OperationObserver } from '../workloads/history.ts';
@@ -16,6 +17,8 @@ export class SessionHistory implements OperationObserver {
   readonly #histories = new Map<number, ClientOperation[]>();
   readonly #isCausal = new Map<number, boolean>();
   readonly #replied = new Map<Operation, Replied>();
+  /** The connections that were told of a loss. Their pipelined commands may go back. */
+  readonly #afterLoss = new Set<string>();
 
   readonly #evicts: boolean;
   #lastReplyMs = 0;
@@ -36,6 +39,7 @@ export class SessionHistory implements OperationObserver {
     const sent = { connection, command, queued: [], sentMs };
     history.push({ ...sent, repliedMs: undefined, reply: undefined });
     return (reply, repliedMs) => {
+      if (this.#afterLoss.has(connection)) return;
       this.#lastReplyMs = Math.max(repliedMs, this.#lastReplyMs + TIE_BREAK_MS);
       // The reply may come in the next round.
       if (history[index]?.command === command) history[index] = { ...sent, repliedMs: this.#lastReplyMs, reply };
@@ -48,6 +52,7 @@ export class SessionHistory implements OperationObserver {
   }
 
   ended(operation: Operation): void {
+    if (operation.error?.startsWith(LOST)) this.#afterLoss.add(operation.connection);
     if (operation.outcome === 'ok') this.#replied.get(operation)!(replyOf(operation), operation.endMs);
     this.#replied.delete(operation);
   }

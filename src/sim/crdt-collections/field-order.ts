@@ -65,6 +65,8 @@ export class FieldOrder {
   readonly #report: Report;
   /** By connection, and by token. */
   readonly #sessions = new Map<string, Session>();
+  /** The connections that were told of a loss. Their pipelined commands may go back. */
+  readonly afterLoss = new Set<string>();
 
   /**
    * @param clocksMs the bound on clock skew: how far the timestamps of two nodes can deviate from real-time order.
@@ -85,7 +87,7 @@ export class FieldOrder {
 
   /** @param token prefixed with its client's number: two clients can have equal tokens. */
   tokenMade(connection: string, token: string): void {
-    this.#sessions.set(token, copyOf(this.#sessions.get(connection)));
+    this.#sessions.set(token, copyOf(this.afterLoss.has(connection) ? undefined : this.#sessions.get(connection)));
   }
 
   tokenTaken(connection: string, token: string): void {
@@ -293,7 +295,7 @@ export class FieldOrder {
 
   #isInSession(field: Field, earlier: FieldOperation, later: FieldOperation): boolean {
     const { startMs } = earlier;
-    if (!this.#hasSessions) return false;
+    if (!this.#hasSessions || this.afterLoss.has(later.connection)) return false;
     const session = this.#sessions.get(later.connection);
     if (session === undefined || startMs <= field.givenUpToMs) return false;
     const found = session.found.get(field);

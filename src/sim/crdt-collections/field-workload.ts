@@ -1,3 +1,4 @@
+import { LOST } from '../../keyspaces/leaderless/sessions/witness-search.ts';
 import { randomElement, randomFraction } from '../../lib/random.ts';
 import type { SeededRandom } from '../../lib/seeded-random.ts';
 import { CLOCKS_MS } from '../checkers/flushes.ts';
@@ -141,6 +142,8 @@ export class FieldWorkload implements ReportedWorkload, Checker {
         operation.outcome = outcome;
         operation.reply = Array.isArray(reply) && request.command === 'read' ? `${reply.length} words` : reply;
         if (outcome === 'ok') this.#acknowledge(collections[0]!, operation, reply);
+        else if (reply instanceof Error && reply.message.startsWith(LOST))
+          this.#orders.get(collections[0]!.key.db)!.afterLoss.add(name);
       },
       describe: () => describeOperation(operation),
     };
