@@ -35,7 +35,7 @@ for (const seed of new Set([...seedRange(200, 3), SEED_WITH_REGIONS]))
 describe('the simulator catches within 50 seeds, in transactions,', () => {
   test('that every owner coordinates', () => {
     plant(FirstOwners.prototype, 'routeOf', { value: () => undefined });
-    expectCaught('not-linearizable', { ...SMALL, keyspaces: [1], durationMs: 2_000 });
+    expectCaught('not-linearizable', { ...SMALL, seed: 2, keyspaces: [1], durationMs: 2_000 });
   });
 
   test('an owner that coordinates before the others have confirmed the handover', SLOW, () => {

@@ -7,7 +7,7 @@ export const ENTRY_KINDS = ['writes', 'holdings', 'lag', 'flush'] as const;
  * Stands for some records of one slot.
  *
  * - `writes`: all that the process `actor` has written up to `stamp`.
- * - `holdings`: all that it held when its clock read `stamp`, whoever wrote them.
+ * - `holdings`: all that it held when its clock read `stamp`, from any writer.
  * - `lag`: some records up to `stamp` that the node named `actor` may lack, and that at least two owners have.
  * - `flush`: the flush at `stamp`, of which the process `actor` knew.
  */
