@@ -2,6 +2,7 @@ import type { Dot } from '../cluster/clocks/vector-clock.ts';
 import type { Peer } from '../cluster/peers/peer.ts';
 import type { Placement } from '../cluster/replica-placement/placement.ts';
 import { sum } from '../lib/sum.ts';
+import { SINCE } from '../protocol/redis/log-version.ts';
 import { type LiveValue, OUT_OF_MEMORY, type Outcome, outOfMemoryOn } from '../storage/operations/outcome.ts';
 import { RecordStore } from '../storage/record-store.ts';
 import { ConflictJournal } from '../storage/records/conflict-journal.ts';
@@ -50,7 +51,9 @@ export abstract class RecordReplica {
     this.host = host;
     this.durability = host.durabilityOf(policy.durability);
     this.conflicts = new ConflictJournal(conflictJournalBytes);
-    this.store = new RecordStore({ actors: host.actors, hashKey: host.hashKey, conflicts: this.conflicts, nextDot });
+    const { actors, hashKey } = host;
+    const allowsLifetimes = (): boolean => host.clusterVersion() >= SINCE.generations;
+    this.store = new RecordStore({ actors, hashKey, conflicts: this.conflicts, nextDot, allowsLifetimes });
     this.collections = new CrdtCollections(this.store, this.conflicts, host);
   }
 

@@ -13,7 +13,7 @@ import { NEVER } from './records/record.ts';
 interface ExpiringStore {
   hashOf(key: Uint8Array): number;
   remove(slot: number, hash: number, key: Uint8Array): boolean;
-  dropValue(slot: number, cell: number): void;
+  dropValue(slot: number, cell: number, wallMs: number): void;
 }
 
 /** Finds the expired values of a store and drops them, either on access or in an incremental sweep. */
@@ -66,6 +66,7 @@ export class RecordExpiry {
     }
     let dropped = 0;
     this.#walkExpired(until, budget, (slot, cell) => {
+      if (this.#dropGenerations(slot, cell, wallMs)) return false;
       dropped++;
       onDropped?.(this.#records.keyOf(this.#index.refAt(slot, cell)));
       return this.#dropIfExpired(slot, cell, wallMs);
@@ -77,7 +78,8 @@ export class RecordExpiry {
   findExpired(until: DeadlinePair, budget: number): readonly Buffer[] {
     const found: Buffer[] = [];
     this.#walkExpired(until, budget, (slot, cell) => {
-      found.push(this.#records.keyOf(this.#index.refAt(slot, cell)));
+      if (!this.#dropGenerations(slot, cell, until.relative))
+        found.push(this.#records.keyOf(this.#index.refAt(slot, cell)));
       return false;
     });
     return found;
@@ -86,7 +88,7 @@ export class RecordExpiry {
   /** Removes the record completely if its value has expired. @returns whether it did. */
   removeExpired(slot: number, hash: number, key: Uint8Array, until: DeadlinePair): boolean {
     const ref = this.#index.refAt(slot, this.#index.locate(slot, hash, key));
-    if (ref === NO_BLOCK || !isDue(this.#deadlineOfValue(ref), until)) return false;
+    if (ref === NO_BLOCK || !this.#records.hasValue(ref) || !isDue(this.#records.expiryAtMs(ref), until)) return false;
     this.expiredCount++;
     return this.#store.remove(slot, hash, key);
   }
@@ -106,14 +108,22 @@ export class RecordExpiry {
 
   /** `NEVER` for a tombstone. */
   #deadlineOfValue(ref: RecordRef): number {
-    return this.#records.hasValue(ref) ? this.#records.expiryAtMs(ref) : NEVER;
+    return this.#records.hasValue(ref) ? this.#records.firstExpiryAtMs(ref) : NEVER;
+  }
+
+  /** For a record that is due. @returns whether that was only a part of a counter, which is now dropped. */
+  #dropGenerations(slot: number, cell: number, wallMs: number): boolean {
+    const ref = this.#index.refAt(slot, cell);
+    if (this.#records.lifetimesOf(ref) === undefined || !this.#records.isLive(ref, wallMs)) return false;
+    this.#store.dropValue(slot, cell, wallMs);
+    return true;
   }
 
   #dropIfExpired(slot: number, cell: number, wallMs: number): boolean {
     const ref = this.#index.refAt(slot, cell);
     if (this.#records.isTombstone(ref) || this.#records.isLive(ref, wallMs)) return false;
     if (!this.#records.isField(ref)) this.expiredCount++;
-    this.#store.dropValue(slot, cell);
+    this.#store.dropValue(slot, cell, wallMs);
     return true;
   }
 }

@@ -60,8 +60,20 @@ const SCENARIOS: readonly Scenario[] = [
     expires: true,
   },
   {
-    name: 'that both sides create has all additions, and the TTL of either',
-    during: ['PFADD k a b', 'EXPIRE k 900', '> PFADD k b c'],
+    name: 'that both sides create has all additions, and the later TTL',
+    during: ['PFADD k a b', 'EXPIRE k 900', '> PFADD k b c', '> EXPIRE k 800'],
+    elements: 'a b c',
+    expires: true,
+  },
+  {
+    name: 'that both sides create keeps the additions of the side that has set no TTL',
+    during: ['PFADD k a b', 'PEXPIRE k 500', '> PFADD k b c'],
+    elements: 'b c',
+  },
+  {
+    name: 'keeps its elements if a node that has missed an EXPIRE creates it again',
+    before: ['PFADD k a b', 'EXPIRE k 8'],
+    during: ['EXPIRE k 900', 8_000, '> PFADD k c', '> EXPIRE k 900'],
     elements: 'a b c',
     expires: true,
   },

@@ -51,8 +51,8 @@ describe('A counter of a mirror that a partitioned node increments before it exp
       nodes.advance(8_000);
       for (const line of ['INCRBY counted 7', 'EXPIRE counted 900', 'INCRBY set 7']) most.call(line);
     });
-    // The new counter has not observed the other node's increment, which therefore counts.
-    expect(nodes.replies(2, 'MGET counted set')).toEqual(['8 8']);
+    // The other node's increment has expired with its generation.
+    expect(nodes.replies(2, 'MGET counted set')).toEqual(['7 7']);
     nodes.advance(20_000);
     expect(nodes.recordCount(2)).toBe(2 * 3);
   });

@@ -2,7 +2,8 @@ import type { Actors } from '../../src/cluster/clocks/actors.ts';
 import type { Dot } from '../../src/cluster/clocks/vector-clock.ts';
 import { compareDots, EMPTY_VECTOR } from '../../src/cluster/clocks/vector-clock.ts';
 import type { MergeOutcome } from '../../src/storage/record-store.ts';
-import { mergeRecords, NEVER, type StoredRecord } from '../../src/storage/records/record.ts';
+import { mergeRecords } from '../../src/storage/records/merge-records.ts';
+import { NEVER, type StoredRecord } from '../../src/storage/records/record.ts';
 import { contribution } from './merkle/contribution.ts';
 import { plain } from './records/records.ts';
 

@@ -2,8 +2,9 @@ import type { Actors } from '../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { RecordKey } from '../../keyspaces/record-table.ts';
 import { isFieldKey } from '../../lib/field-key.ts';
-import { afterFlush, type StoredRecord } from '../../storage/records/record.ts';
-import { mergeRecreatedRecords } from '../../storage/records/recreated-keys.ts';
+import { afterFlush } from '../../storage/records/counter-writes.ts';
+import { mergeRecords } from '../../storage/records/merge-records.ts';
+import type { StoredRecord } from '../../storage/records/record.ts';
 import type { Backup } from './backup.ts';
 
 export interface Version {
@@ -72,7 +73,7 @@ export class BackupFlushes {
   }
 
   #merged(versions: readonly Version[]): StoredRecord {
-    return versions.map(({ record }) => record).reduce((a, b) => mergeRecreatedRecords(this.#actors, a, b));
+    return versions.map(({ record }) => record).reduce((a, b) => mergeRecords(this.#actors, a, b));
   }
 
   #afterFlush(db: number, record: StoredRecord): StoredRecord | undefined {

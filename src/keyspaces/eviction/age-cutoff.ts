@@ -5,7 +5,8 @@ import { clientKeyOf } from '../../lib/field-key.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
-import { afterFlush, type StoredRecord } from '../../storage/records/record.ts';
+import { afterFlush } from '../../storage/records/counter-writes.ts';
+import type { StoredRecord } from '../../storage/records/record.ts';
 
 const SAMPLED_RECORDS = 1_024;
 /** Coprime to the number of slots, so that the sample visits each at most once and is spread evenly. */
@@ -51,7 +52,7 @@ function stampOfOldest(store: RecordStore, share: number): Stamp {
 
 export interface FlushedKey {
   readonly key: Buffer;
-  /** An expired counter: the flush removes its expiry, so its later increments would count again. */
+  /** An expired counter: the flush removes the `SET` whose expiry has hidden a concurrent increment. */
   readonly isRevived: boolean;
 }
 

@@ -2,24 +2,16 @@ import type { RewriteBudget } from '../../lib/rewrite.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { UNLIMITED_MEMORY } from '../../types/dataset/command-memory.ts';
 import { type Codec, CompactList } from '../../types/dataset/compact-list.ts';
-import type { FlushedExpiry } from './flushed-expiries.ts';
 import type { PartlyFlushedKey } from './partly-flushed-keys.ts';
 
-/** A key that a flush has removed in part, and that needs another write. */
-export type FlushRepair = PartlyFlushedKey | FlushedExpiry;
+export type RepairList = CompactList<PartlyFlushedKey>;
 
-export type RepairList = CompactList<FlushRepair>;
-
-const REPAIRS: Codec<FlushRepair> = {
-  write(out, repair) {
-    out.u8(Number(repair.kind === 'key'));
-    out.bytes(repair.key);
-    out.f64(repair.kind === 'key' ? repair.newest : repair.atMs);
+const REPAIRS: Codec<PartlyFlushedKey> = {
+  write(out, { key, newest }) {
+    out.bytes(key);
+    out.f64(newest);
   },
-  read: input =>
-    input.u8() === 1
-      ? { kind: 'key', key: input.bytes(), newest: input.f64() }
-      : { kind: 'expiry', key: input.bytes(), atMs: input.f64() },
+  read: input => ({ key: input.bytes(), newest: input.f64() }),
 };
 
 /** After a partition every key may need a repair, so they are listed outside the heap. */
@@ -28,7 +20,7 @@ export function newRepairList(): RepairList {
 }
 
 export interface FlushRepairJournal {
-  added(repair: FlushRepair): void;
+  added(repair: PartlyFlushedKey): void;
   cleared(): void;
 }
 
@@ -50,7 +42,7 @@ export class FlushRepairs {
     this.#repairs = stored;
   }
 
-  add(repair: FlushRepair): void {
+  add(repair: PartlyFlushedKey): void {
     this.#repairs.push(repair);
   }
 
@@ -75,7 +67,7 @@ export class FlushRepairs {
   }
 
   /** Passes each repair to `write`, and forgets them. */
-  drain(write: (repair: FlushRepair) => void): void {
+  drain(write: (repair: PartlyFlushedKey) => void): void {
     const repairs = this.#repairs;
     if (repairs.length > 0) this.#repairs = newRepairList();
     for (const repair of repairs) write(repair);

@@ -1,11 +1,11 @@
-import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { END_OF_KEYS } from '../../storage/operations/key-page.ts';
 import { dotsOf } from '../../storage/records/record.ts';
 import { hasResets } from './change-log.ts';
-import { type Change, type DeltaPart, type DeltaStatus, sendersBaseOf } from './messages.ts';
-import type { MirrorKeyspace, ReceivedChange } from './mirror-keyspace.ts';
+import type { Change, DeltaPart, DeltaStatus } from './messages.ts';
+import type { MirrorKeyspace } from './mirror-keyspace.ts';
 
 /** The memory of a decoded change, without its message. */
 const CHANGE_BYTES = 400;
@@ -27,7 +27,7 @@ export class IncomingDelta {
   readonly #keyspace: MirrorKeyspace;
   readonly #maxStagedBytes: number;
   readonly #isRepair: boolean;
-  #staged: ReceivedChange[] = [];
+  #staged: Change[] = [];
   #stagedValueBytes = 0;
   /** For `#staged`, until it is merged. */
   readonly #reservation: Reservation;
@@ -48,9 +48,8 @@ export class IncomingDelta {
     const keyspace = this.#keyspace;
     if (status === undefined) return false;
     const isFull = this.#reservation.bytes > this.#maxStagedBytes;
-    const sendersBase = sendersBaseOf(status);
-    this.#firstBase ??= sendersBase ?? NO_STAMP;
-    this.#stage(changes, bytes, sendersBase);
+    this.#firstBase ??= status.sender.summary.base;
+    this.#stage(changes, bytes);
     if (this.refusedBytes > 0 || !this.#fits()) {
       this.refusedBytes ||= this.#stagedValueBytes;
       if (keyspace.durability.space.isReclaiming) return false;
@@ -84,12 +83,12 @@ export class IncomingDelta {
    * A sender that scans cannot tell which resets of counters this node has, and sends all that are not yet stable.
    * Those duplicates are dropped, or they alone could outgrow the staging limit while a member is down.
    */
-  #stage(changes: readonly Change[], messageBytes: number, sendersBase: Stamp | undefined): void {
+  #stage(changes: readonly Change[], messageBytes: number): void {
     const news = changes.filter(change => !hasResets(change.record.counter) || !this.#keyspace.includes(change));
     const keepsMessage = news.length === changes.length;
     let bytes = keepsMessage ? messageBytes : 0;
     for (const { key, record } of keepsMessage ? news : news.map(copyOf)) {
-      this.#staged.push({ key, record, sendersBase });
+      this.#staged.push({ key, record });
       if (record.value !== undefined) this.#stagedValueBytes += key.length + record.value.length;
       bytes += CHANGE_BYTES + (keepsMessage ? 0 : key.length + (record.value?.length ?? 0));
     }
@@ -109,7 +108,7 @@ export class IncomingDelta {
   }
 
   /** Empties the staging buffer. */
-  #take(): readonly ReceivedChange[] {
+  #take(): readonly Change[] {
     const staged = this.#staged;
     this.#staged = [];
     this.#stagedValueBytes = 0;

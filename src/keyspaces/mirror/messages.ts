@@ -1,4 +1,3 @@
-import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
@@ -47,12 +46,6 @@ export interface DeltaStatus {
   /** The sender's state when it sent the part. It is not complete while it is itself catching up. */
   readonly sender: { readonly summary: SummaryVector; readonly isComplete: boolean };
   readonly progress: Progress;
-}
-
-/** Undefined if the sender does not know up to which timestamp its records reflect all writes. */
-export function sendersBaseOf(status: DeltaStatus): Stamp | undefined {
-  const { summary, isComplete } = status.sender;
-  return isComplete || summary.base > NO_STAMP ? summary.base : undefined;
 }
 
 /** One part of the response to a pull. */

@@ -16,7 +16,6 @@ import { StoredValue } from '../../storage/operations/stored-value.ts';
 import { MAX_EXPECTED, NO_RECORD } from '../../storage/record-store.ts';
 import { dotsOf, NEVER } from '../../storage/records/record.ts';
 import { includesRecord } from '../../storage/records/record-merger.ts';
-import { beginningOf } from '../../storage/records/recreated-keys.ts';
 import { stampOf } from '../../storage/records/versions.ts';
 import { storeMutation } from '../crdt/mutations.ts';
 import type { RecordChange } from '../crdt/record-changes.ts';
@@ -26,21 +25,14 @@ import { RecordReplica, type ReplicaPlacement } from '../record-replica.ts';
 import { ChangeLog, dotsToList } from './change-log.ts';
 import { deltaBytesOf } from './delta-limits.ts';
 import { FlushRepairs } from './flush-repairs.ts';
-import { type FlushedExpiry, forEachFlushedExpiry } from './flushed-expiries.ts';
-import { type Change, type DeltaStatus, fillsMessage, sendersBaseOf } from './messages.ts';
+import { type Change, type DeltaStatus, fillsMessage } from './messages.ts';
 import { evictRest, keysPartlyFlushedOnArrival, restOf } from './partly-flushed-keys.ts';
-import { wasCollected } from './recreated-counters.ts';
 import { ReplicaState, type StoredState } from './replica-state.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
 /** After an event-loop iteration that is longer than this, a merge's slice grows in proportion, up to the factor. */
 const BUSY_ITERATION_MS = 20;
 const MAX_SLICE_FACTOR = 6;
-
-export interface ReceivedChange extends Change {
-  /** The base of the sender's summary vector when it read the record, if it knew one. */
-  readonly sendersBase?: Stamp | undefined;
-}
 
 export interface ReplicaJournal {
   /** Buffers the store's changes until `commit`, so that no crash or backup sees only a part of them. */
@@ -186,7 +178,7 @@ export class MirrorKeyspace extends RecordReplica {
    *
    * @param restores whether to store missing records that the summary vector covers.
    */
-  *mergeDelta(changes: readonly ReceivedChange[], status: DeltaStatus, restores: boolean): Steps<void> {
+  *mergeDelta(changes: readonly Change[], status: DeltaStatus, restores: boolean): Steps<void> {
     const news: (Dot & { readonly position: ScanPosition })[] = [];
     const wallMs = this.host.clock.wallMs();
     yield* this.#merge(changes, status, restores, ({ record }, position) => {
@@ -202,7 +194,7 @@ export class MirrorKeyspace extends RecordReplica {
   }
 
   /** Like `mergeDelta`, for a part of a round. The change log does not list its writes. */
-  *mergePage(changes: readonly ReceivedChange[], status: DeltaStatus, restores: boolean): Steps<void> {
+  *mergePage(changes: readonly Change[], status: DeltaStatus, restores: boolean): Steps<void> {
     yield* this.#merge(changes, status, restores, ({ record }) => this.state.addMerged(record));
     const before = this.summary.copy();
     this.state.advance(status);
@@ -232,7 +224,7 @@ export class MirrorKeyspace extends RecordReplica {
 
   /** @param onStored gets each change that has changed the store. */
   *#merge(
-    changes: readonly ReceivedChange[],
+    changes: readonly Change[],
     status: DeltaStatus,
     restores: boolean,
     onStored: (change: Change, position: ScanPosition) => void,
@@ -240,9 +232,7 @@ export class MirrorKeyspace extends RecordReplica {
     this.#journal?.begin();
     const { usedBytes } = this.store.memory;
     const senders = status.sender.summary;
-    // The flush comes first, or a counter from after it would merge with its flushed predecessor.
     this.#adoptFlush(senders.flushedUpTo);
-    const base = sendersBaseOf(status);
     const stored: Change[] = [];
     let sliceEnd = workMeter.units + this.#sliceUnits;
     const { prefetcher } = this.store;
@@ -253,7 +243,7 @@ export class MirrorKeyspace extends RecordReplica {
       const change = changes[i]!;
       const slot = prefetcher.slotOf(change.key);
       const hash = this.store.hashOf(change.key);
-      if (!this.#mergeOne(slot, hash, change, change.sendersBase ?? base, restores)) continue;
+      if (!this.#mergeOne(slot, hash, change, restores)) continue;
       stored.push(change);
       onStored(change, scanPositionOf(slot, hash));
       this.#freeFlushed(usedBytes);
@@ -284,17 +274,6 @@ export class MirrorKeyspace extends RecordReplica {
     return workMeter.units + factor * this.#sliceUnits;
   }
 
-  /** Does nothing if the delta has brought an expiry or a new value. */
-  #rewriteExpiry({ key, atMs }: FlushedExpiry): void {
-    const { store } = this;
-    const slot = slotOf(key);
-    const ref = store.find(slot, store.hashOf(key), key);
-    if (ref === NO_RECORD || store.records.isTombstone(ref) || store.records.expiryOf(ref) !== undefined) return;
-    const counter = store.records.counterOf(ref);
-    if (counter !== undefined && counter.base === undefined)
-      this.#apply(slot, key, { kind: 'expire', atMs, condition: 'always' });
-  }
-
   /** Whether the store has everything in the change. */
   includes({ key, record }: Change): boolean {
     const { store } = this;
@@ -304,7 +283,7 @@ export class MirrorKeyspace extends RecordReplica {
 
   /** Stores a record from the disk. Call `restore` after the last one. */
   load(change: Change): void {
-    this.#mergeOne(slotOf(change.key), this.store.hashOf(change.key), change, undefined, true);
+    this.#mergeOne(slotOf(change.key), this.store.hashOf(change.key), change, true);
     this.state.addMerged(change.record);
   }
 
@@ -315,31 +294,17 @@ export class MirrorKeyspace extends RecordReplica {
     this.#stateChanged();
   }
 
-  /**
-   * @param sendersBase as `ReplicaRecord.base`.
-   * @returns whether the local record has changed.
-   */
-  #mergeOne(
-    slot: number,
-    hash: number,
-    { key, record }: Change,
-    sendersBase: Stamp | undefined,
-    restores: boolean,
-  ): boolean {
+  /** @returns whether the local record has changed. */
+  #mergeOne(slot: number, hash: number, { key, record }: Change, restores: boolean): boolean {
     const { store } = this;
     this.host.stamps.observe(stampOf(record));
-    // This node had the write, a later write deleted the key, and the tombstone was collected. If the record's expiry
-    // is new, however, the value had only expired here, and another node extended its TTL in time.
+    // This node had the write, a later write deleted the key, and the tombstone was collected. The key may have been
+    // created again, which only a counter would merge with. If the record's expiry is new, however, the value had only
+    // expired here, and another node extended its TTL in time.
     const ref = store.find(slot, hash, key);
-    if (ref === NO_RECORD && !restores && dotsOf(record).every(dot => this.summary.has(dot))) return false;
     const isCounter = ref !== NO_RECORD && (record.counter ?? store.records.counterOf(ref)) !== undefined;
-    if (isCounter && beginningOf(record) !== store.records.beginningOf(ref)) {
-      const held = { record: store.records.read(ref), base: this.state.heldBase };
-      const received = { record, base: sendersBase };
-      if (wasCollected(received, held)) return false;
-      const isCollectable = store.records.isTombstone(ref) || store.records.expiryAtMs(ref) !== NEVER;
-      if (isCollectable && wasCollected(held, received)) store.remove(slot, hash, key);
-    }
+    const isGone = ref === NO_RECORD || (isCounter && stampOf(record) < store.records.beginningOf(ref));
+    if (isGone && !restores && dotsOf(record).every(dot => this.summary.has(dot))) return false;
     const { value } = record;
     // Copy a view of the message, so that a small part does not keep the whole message in memory.
     const isOwn = value === undefined || value.length <= MAX_INLINE_VALUE || fillsMessage(value);
@@ -356,8 +321,6 @@ export class MirrorKeyspace extends RecordReplica {
   }
 
   #adoptFlush(upTo: Stamp): void {
-    // A cache evicts the counters that a flush removes in part.
-    if (!mayEvictByAge(this.policy)) forEachFlushedExpiry(this.store, upTo, repair => this.flushRepairs.add(repair));
     this.summary.flush(upTo);
     this.#flushStore();
   }
@@ -383,7 +346,7 @@ export class MirrorKeyspace extends RecordReplica {
     this.host.stamps.observe(this.summary.base);
     this.#journal?.stateChanged(this.state.stored);
     if (!this.isComplete || this.clockFault !== undefined) return this.flushRepairs.persist();
-    this.flushRepairs.drain(repair => (repair.kind === 'key' ? evictRest(this, repair) : this.#rewriteExpiry(repair)));
+    this.flushRepairs.drain(repair => evictRest(this, repair));
   }
 
   #nextStamp(atMs = this.host.clock.stampMs()): Stamp {

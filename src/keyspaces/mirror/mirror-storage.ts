@@ -9,20 +9,22 @@ import type { EngineHost } from '../engine-host.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../engine-storage.ts';
 import { RecordReader, RecordTable } from '../record-table.ts';
 import { RecordCodec } from '../wire/record-codec.ts';
-import { type FlushRepair, type FlushRepairJournal, newRepairList, type RepairList } from './flush-repairs.ts';
+import { type FlushRepairJournal, newRepairList, type RepairList } from './flush-repairs.ts';
 import { type Change, MirrorMessages } from './messages.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
+import type { PartlyFlushedKey } from './partly-flushed-keys.ts';
 import { COVERAGES, type StoredState } from './replica-state.ts';
 import { SummaryVector } from './summary-vector.ts';
 
-const KINDS = ['key', 'expiry'] as const;
+/** A store of schema 8 may also have kind 1, the expiry of a partly flushed counter. It is skipped. */
+const KIND = 0;
 const PREFIX_BYTES = 3;
 
 /**
  * The pending flush repairs of one keyspace on disk.
  *
  *     key    table u8 · db u8 · kind u8 · key
- *     value  `PartlyFlushedKey.newest` or `FlushedExpiry.atMs` f64
+ *     value  `PartlyFlushedKey.newest` f64
  */
 class FlushRepairTable implements FlushRepairJournal {
   readonly #disk: Disk;
@@ -33,10 +35,10 @@ class FlushRepairTable implements FlushRepairJournal {
     this.#range = rangeOf(DiskTable.mirrorFlushRepair, db);
   }
 
-  added(repair: FlushRepair): void {
+  added(repair: PartlyFlushedKey): void {
     const value = Buffer.alloc(8);
-    value.writeDoubleBE(repair.kind === 'key' ? repair.newest : repair.atMs);
-    this.#disk.put(Buffer.concat([this.#range[0], Uint8Array.of(KINDS.indexOf(repair.kind)), repair.key]), value);
+    value.writeDoubleBE(repair.newest);
+    this.#disk.put(Buffer.concat([this.#range[0], Uint8Array.of(KIND), repair.key]), value);
   }
 
   cleared(): void {
@@ -48,10 +50,8 @@ class FlushRepairTable implements FlushRepairJournal {
     const repairs = newRepairList();
     this.#disk.scan(...this.#range, {
       entry: ({ key: diskKey, value }) => {
-        const kind = KINDS[diskKey[PREFIX_BYTES - 1]!];
         const key = Buffer.from(diskKey.subarray(PREFIX_BYTES));
-        if (kind === 'key') repairs.push({ kind, key, newest: value.readDoubleBE() });
-        else if (kind === 'expiry') repairs.push({ kind, key, atMs: value.readDoubleBE() });
+        if (diskKey[PREFIX_BYTES - 1] === KIND) repairs.push({ key, newest: value.readDoubleBE() });
       },
       damaged: () => {},
       end: failure => done(failure, repairs),

@@ -3,7 +3,7 @@ import { clientKeyOf } from '../../lib/field-key.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
-import { afterFlush } from '../../storage/records/record.ts';
+import { afterFlush } from '../../storage/records/counter-writes.ts';
 import { liveRecordsOf } from '../eviction/record-sources.ts';
 import type { RecordReplica } from '../record-replica.ts';
 import type { Change } from './messages.ts';
@@ -15,7 +15,6 @@ import type { Change } from './messages.ts';
  * the flushed field. If only the older fields were evicted, every node would be left with a part of the collection.
  */
 export interface PartlyFlushedKey {
-  readonly kind: 'key';
   readonly key: Buffer;
   /** The latest timestamp in the rest. */
   readonly newest: Stamp;
@@ -24,7 +23,7 @@ export interface PartlyFlushedKey {
 /** Call right after the flush. @returns undefined if nothing of the key remains. */
 export function restOf(cache: RecordReplica, key: Buffer): PartlyFlushedKey | undefined {
   const newest = liveRefsOf(cache, key).reduce((max, ref) => Math.max(max, cache.store.records.stampOf(ref)), NO_STAMP);
-  return newest > NO_STAMP ? { kind: 'key', key, newest } : undefined;
+  return newest > NO_STAMP ? { key, newest } : undefined;
 }
 
 /**

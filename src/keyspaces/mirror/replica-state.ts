@@ -1,4 +1,4 @@
-import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import { NO_STAMP } from '../../cluster/clocks/hybrid-clock.ts';
 import { END_OF_KEYS, FIRST_POSITION } from '../../storage/operations/key-page.ts';
 import { dotsOf, type StoredRecord } from '../../storage/records/record.ts';
 import type { DeltaStatus, Progress } from './messages.ts';
@@ -42,12 +42,6 @@ export class ReplicaState {
 
   get summary(): SummaryVector {
     return this.#summary;
-  }
-
-  /** `ReplicaRecord.base` of the records in the store, even if others are corrupt. */
-  get heldBase(): Stamp | undefined {
-    const base = Math.max(this.#summary.base, this.#former.base);
-    return this.#coverage === 'complete' || base > NO_STAMP ? base : undefined;
   }
 
   get coverage(): Coverage {

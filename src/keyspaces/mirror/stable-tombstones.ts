@@ -20,8 +20,8 @@ const MAX_RECORDS_PER_TICK = 32 * PER_TASK.lookups;
  * Garbage-collects tombstones that all members have. A record from before the deletion is still ignored afterwards,
  * because the summary vector includes it.
  *
- * An expired value stays until the time of its expiry is stable too. Another member may have incremented it just before,
- * and that record would merge with a new counter of the same name, which names no predecessor.
+ * An expired value stays until the time of its expiry is stable too. Another member may have extended it just before,
+ * and the increments that only this one has must then count.
  */
 export class StableTombstones {
   readonly #keyspace: MirrorKeyspace;

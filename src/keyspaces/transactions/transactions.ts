@@ -9,7 +9,14 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { memoryErrorOf } from '../../protocol/resp/request-cost.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
 import { TOO_MANY_COUNTER_ACTORS } from '../../storage/operations/increment.ts';
-import { asOf, conditionHolds, isCommutative, refusalOf, resolveExpiry } from '../../storage/operations/mutation.ts';
+import {
+  asOf,
+  conditionHolds,
+  isCommutative,
+  refusalOf,
+  resolveExpiry,
+  setsFirstTtl,
+} from '../../storage/operations/mutation.ts';
 import type { Outcome, OutcomeSink } from '../../storage/operations/outcome.ts';
 import { StoredValue } from '../../storage/operations/stored-value.ts';
 import { NO_RECORD } from '../../storage/record-store.ts';
@@ -148,6 +155,8 @@ export class Transactions {
     const copy = before && DetachedValue.copyOf(before, mutation.returnBefore === true);
     const outcome = { status: 'written', applied, before: copy } as const;
     const isDeletion = mutation.kind === 'delete';
+    if (before === undefined && !hasFields && setsFirstTtl(mutation) && this.#replica.store.awaitsExpiry(key, wallMs))
+      return plainEffect(outcome, [{ key, mutation }]);
     if (!applied && !(isDeletion && rules.deletesMissingKeys)) return plainEffect(outcome);
     const repeats = hasFields && isDeletion && rules.repeatsDeletions;
     const error = repeats

@@ -3,8 +3,8 @@ import { readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import type { BlobRef, Blobs } from '../allocator/blobs.ts';
 import { NO_BLOCK } from '../allocator/slab-page.ts';
-import { CounterCodec } from '../records/counter-codec.ts';
-import { type Counter, oldestStampOf } from '../records/counter-crdt.ts';
+import { CounterCodec, hasLifetimes } from '../records/counter-codec.ts';
+import { type Counter, type Lifetimes, oldestStampOf } from '../records/counter-crdt.ts';
 import { extraBytesOf } from '../records/hyperloglog-crdt.ts';
 
 const [MARK_AT, OLDEST_AT, STATE_AT] = [0, 8, 16];
@@ -29,6 +29,8 @@ const out = new ByteWriter();
 export class PackedCounters {
   readonly #blobs: Blobs;
   #count = 0;
+  /** Whether any counter has had `Lifetimes`. */
+  hadLifetimes = false;
   /** The last counter that was used. One increment reads it several times. */
   #cachedRef: BlobRef = NO_BLOCK;
   #cached: Counter | undefined;
@@ -48,6 +50,7 @@ export class PackedCounters {
     CODEC.write(out, counter);
     const ref = this.#blobs.copy(out.view());
     this.#count++;
+    if (counter.lifetimes !== undefined) this.hadLifetimes = true;
     // The base's value and the registers may be views of the caller's memory.
     this.#cachedRef = counter.baseValue === undefined && extraBytesOf(counter.sketches) === 0 ? ref : NO_BLOCK;
     this.#cached = counter;
@@ -61,6 +64,13 @@ export class PackedCounters {
       this.#cachedRef = ref;
     }
     return this.#cached!;
+  }
+
+  /** Decodes only a counter that has them. */
+  lifetimesOf(ref: BlobRef): Lifetimes | undefined {
+    return ref === this.#cachedRef || hasLifetimes(this.#blobs.view(ref)[STATE_AT]!)
+      ? this.read(ref).lifetimes
+      : undefined;
   }
 
   markOf(ref: BlobRef): number {

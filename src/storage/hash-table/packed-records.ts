@@ -8,7 +8,7 @@ import { isReused, stable } from '../../lib/own-bytes.ts';
 import { type BlobRef, Blobs } from '../allocator/blobs.ts';
 import { Slab } from '../allocator/slab.ts';
 import { type BlockRef, NO_BLOCK, type SlabPage } from '../allocator/slab-page.ts';
-import type { Counter } from '../records/counter-crdt.ts';
+import type { Counter, Lifetimes } from '../records/counter-crdt.ts';
 import { isPromotedMap, isSpentMap, oldestStampInMap } from '../records/field-map.ts';
 import { type Expiry, NEVER, type StoredRecord } from '../records/record.ts';
 import type { RecordDraft, VectorDraft } from '../records/record-draft.ts';
@@ -353,6 +353,16 @@ export class PackedRecords {
   counterOf(ref: RecordRef): Counter | undefined {
     const counter = this.#counterBlob(ref);
     return counter === NO_BLOCK ? undefined : this.#counters.read(counter);
+  }
+
+  lifetimesOf(ref: RecordRef): Lifetimes | undefined {
+    const counter = this.#counters.hadLifetimes ? this.#counterBlob(ref) : NO_BLOCK;
+    return counter === NO_BLOCK ? undefined : this.#counters.lifetimesOf(counter);
+  }
+
+  /** Like `expiryAtMs`, but earlier if a generation of a counter expires before the key. */
+  firstExpiryAtMs(ref: RecordRef): number {
+    return this.lifetimesOf(ref)?.earlyEndMs || this.expiryAtMs(ref);
   }
 
   /** `Counter.mark`; 0 without a counter. */

@@ -168,7 +168,7 @@ export class SlotAccounts {
 
   #count(slot: number, ref: RecordRef, change: 1 | -1): void {
     this.#recordCount += change;
-    const expiryAtMs = this.#records.expiryAtMs(ref);
+    const expiryAtMs = this.#records.firstExpiryAtMs(ref);
     if (this.#records.isTombstone(ref)) {
       const bytes = change * this.#records.bytesOf(ref);
       this.#tombstoneBytes += bytes;

@@ -109,6 +109,11 @@ export function conditionHolds(mutation: Mutation, before: LiveValue | undefined
   return true;
 }
 
+/** Whether it is an `EXPIRE` that applies to a key without a TTL. */
+export function setsFirstTtl(mutation: Mutation): boolean {
+  return mutation.kind === 'expire' && mutation.atMs > NEVER && expiryConditionHolds(mutation, NEVER);
+}
+
 /**
  * Whether a replica that already has a later write may accept the mutation, as if it had happened just before that
  * write. Otherwise the coordinator retries with a new timestamp. An increment must never be retried so: it would count

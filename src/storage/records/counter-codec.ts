@@ -3,14 +3,26 @@ import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import type { ByteWriter } from '../../lib/byte-writer.ts';
-import { type ActorTotal, type Counter, MAX_NUMBER_BYTES } from './counter-crdt.ts';
+import {
+  type ActorTotal,
+  type Counter,
+  type Lifetime,
+  type Lifetimes,
+  MAX_NUMBER_BYTES,
+  NO_TTL,
+} from './counter-crdt.ts';
 import type { Sketch, Sketches } from './hyperloglog-crdt.ts';
 
 const BASE = 1;
 const ON_VALUE = 2;
 const BASE_VALUE = 4;
-const EXPIRED = 8;
+const DELETION = 8;
 const SKETCHES = 16;
+const LIFETIMES = 32;
+
+/** The flags of `Lifetimes`, and of one lifetime. */
+const [HAS_BASE_VALUE, NEWEST_ALONE] = [1, 2];
+const [PRESENT, DROPPED] = [1, 2];
 
 /** A total has at least an actor of one byte, three timestamps, and two integers. */
 const LEAST_TOTAL_BYTES = 28;
@@ -24,10 +36,13 @@ interface DotCodec {
 /**
  * Encodes and decodes the counter CRDT of a record.
  *
- *     flags u8 (1 base, 2 on a value, 4 the base's value, 8 expired, 16 sketches) · [base: dot] · [expired: dot]
- *     · [value: u16 length, bytes]
+ *     flags u8 (1 base, 2 on a value, 4 the base's value, 8 deletion, 16 sketches, 32 lifetimes)
+ *     · [base: dot] · [deletion: dot] · [value: u16 length, bytes]
  *     · u16 × (dot of the last increment, since f64, sum, timestamp f64 and sum that was replaced)
- *     · [sketches: expired up to f64, u16 × (since: dot, checksum u32, is the value u8, registers: u16 length, bytes)]
+ *     · [sketches: evicted up to f64, u16 × (since: dot, checksum u32, is the value u8, registers: u16 length, bytes)]
+ *     · [lifetimes: mark f64, ended up to f64, early end f64, flags u8, lifetime, u16 × lifetime]
+ *
+ * A lifetime is flags u8 (1 present, 2 dropped) · [dot, time f64].
  *
  * A sum is an integer of any size: a length (u8), then twice its magnitude, plus 1 if it is negative.
  */
@@ -38,26 +53,42 @@ export class CounterCodec {
     this.#dots = dots;
   }
 
-  write(out: ByteWriter, { base, expired, isOnValue, baseValue, totals, sketches }: Counter): void {
+  write(out: ByteWriter, { base, deletion, isOnValue, baseValue, totals, sketches, lifetimes, mark }: Counter): void {
     out.u8(
       (base === undefined ? 0 : BASE) |
         (isOnValue ? ON_VALUE : 0) |
         (baseValue === undefined ? 0 : BASE_VALUE) |
-        (expired === undefined ? 0 : EXPIRED) |
-        (sketches === undefined ? 0 : SKETCHES),
+        (deletion === undefined ? 0 : DELETION) |
+        (sketches === undefined ? 0 : SKETCHES) |
+        (lifetimes === undefined ? 0 : LIFETIMES),
     );
     if (base !== undefined) this.#dots.writeDot(out, base.actor, base.stamp);
-    if (expired !== undefined) this.#dots.writeDot(out, expired.actor, expired.stamp);
+    if (deletion !== undefined) this.#dots.writeDot(out, deletion.actor, deletion.stamp);
     if (baseValue !== undefined) {
       out.u16(baseValue.length);
       out.raw(baseValue);
     }
     this.writeTotals(out, totals);
     if (sketches !== undefined) this.#writeSketches(out, sketches);
+    if (lifetimes === undefined) return;
+    out.f64(mark);
+    out.f64(lifetimes.endedUpTo);
+    out.f64(lifetimes.earlyEndMs);
+    out.u8((lifetimes.hasBaseValue ? HAS_BASE_VALUE : 0) | (lifetimes.isNewestAlone ? NEWEST_ALONE : 0));
+    this.#writeLifetime(out, lifetimes.ofBase);
+    out.u16(lifetimes.ofGenerations.length);
+    for (const lifetime of lifetimes.ofGenerations) this.#writeLifetime(out, lifetime);
   }
 
-  #writeSketches(out: ByteWriter, { live, expiredUpTo }: Sketches): void {
-    out.f64(expiredUpTo);
+  #writeLifetime(out: ByteWriter, lifetime: Lifetime | undefined): void {
+    if (lifetime === undefined) return out.u8(0);
+    out.u8(PRESENT | (lifetime.isDropped ? DROPPED : 0));
+    this.#dots.writeDot(out, lifetime.dot.actor, lifetime.dot.stamp);
+    out.f64(lifetime.atMs);
+  }
+
+  #writeSketches(out: ByteWriter, { live, evictedUpTo }: Sketches): void {
+    out.f64(evictedUpTo);
     out.u16(live.length);
     for (const { since, checksum, isValue, registers } of live) {
       this.#dots.writeDot(out, since.actor, since.stamp);
@@ -82,25 +113,44 @@ export class CounterCodec {
   read(input: ByteReader, markOf: (counter: Omit<Counter, 'mark'>) => number): Counter {
     const flags = input.u8();
     const base = flags & BASE ? this.#dots.readDot(input) : undefined;
-    const expired = flags & EXPIRED ? this.#dots.readDot(input) : undefined;
+    const deletion = flags & DELETION ? this.#dots.readDot(input) : undefined;
     // A copy, because the store keeps it longer than the message.
     const baseValue = flags & BASE_VALUE ? Buffer.from(input.raw(lengthOf(input))) : undefined;
     const totals = this.readTotals(input);
     const sketches = flags & SKETCHES ? this.#readSketches(input) : undefined;
-    const counter = { base, expired, isOnValue: (flags & ON_VALUE) !== 0, baseValue, totals, sketches, mark: 0 };
-    counter.mark = markOf(counter);
+    const isOnValue = (flags & ON_VALUE) !== 0;
+    if (isOnValue && base === undefined) throw new MalformedMessageError('Cannot read a counter: its value has no dot');
+    const mark = flags & LIFETIMES ? readInteger(input) : 0;
+    const lifetimes = flags & LIFETIMES ? this.#readLifetimes(input) : undefined;
+    const counter = { base, deletion, isOnValue, baseValue, totals, sketches, lifetimes, mark };
+    if (lifetimes === undefined) counter.mark = markOf(counter);
     return counter;
   }
 
+  #readLifetimes(input: ByteReader): Lifetimes {
+    const [endedUpTo, earlyEndMs, flags] = [this.#dots.readStamp(input), readInteger(input), input.u8()];
+    const [hasBaseValue, isNewestAlone] = [(flags & HAS_BASE_VALUE) !== 0, (flags & NEWEST_ALONE) !== 0];
+    const ofBase = this.#readLifetime(input);
+    const ofGenerations: (Lifetime | undefined)[] = [];
+    for (let left = input.u16(); left > 0; left--) ofGenerations.push(this.#readLifetime(input));
+    return { ofBase, hasBaseValue, isNewestAlone, ofGenerations, endedUpTo, earlyEndMs };
+  }
+
+  #readLifetime(input: ByteReader): Lifetime | undefined {
+    const flags = input.u8();
+    if (flags === 0) return undefined;
+    return { dot: this.#dots.readDot(input), atMs: readInteger(input, NO_TTL), isDropped: (flags & DROPPED) !== 0 };
+  }
+
   #readSketches(input: ByteReader): Sketches {
-    const expiredUpTo = this.#dots.readStamp(input);
+    const evictedUpTo = this.#dots.readStamp(input);
     const live: Sketch[] = [];
     for (let left = input.u16(); left > 0; left--) {
       const [since, checksum, isValue] = [this.#dots.readDot(input), input.u32(), input.u8() === 1];
       const bytes = input.raw(input.u16());
       live.push({ since, checksum, isValue, registers: bytes.length === 0 ? undefined : Buffer.from(bytes) });
     }
-    return { live, expiredUpTo };
+    return { live, evictedUpTo };
   }
 
   readTotals(input: ByteReader): readonly ActorTotal[] {
@@ -118,6 +168,17 @@ export class CounterCodec {
     }
     return totals;
   }
+}
+
+/** Whether the encoded counter with these flags has `Lifetimes`. */
+export function hasLifetimes(flags: number): boolean {
+  return (flags & LIFETIMES) !== 0;
+}
+
+function readInteger(input: ByteReader, least = 0): number {
+  const number = input.f64();
+  if (Number.isInteger(number) && number >= least) return number;
+  throw new MalformedMessageError(`Cannot read a counter: ${number} is not an integer of at least ${least}`);
 }
 
 function lengthOf(input: ByteReader): number {

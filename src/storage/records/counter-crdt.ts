@@ -6,23 +6,46 @@ import { parseUnits, textOfUnits } from '../../protocol/redis/decimals.ts';
 import { toggleInto } from '../merkle/contribution.ts';
 import type { Sketches } from './hyperloglog-crdt.ts';
 
-/** One actor's share of a counter, in units of 10^−17 (`protocol/redis/decimals.ts`). */
+/** One actor's share of a generation, in units of 10^−17 (`protocol/redis/decimals.ts`). */
 export interface ActorTotal {
   readonly actor: ActorIndex;
-  /**
-   * The timestamp of the actor's first increment. If its replica of the key is removed, the actor starts a new total
-   * with a higher `since`, which supersedes the old one.
-   */
+  /** Names the total's generation (`generations.ts`). */
   readonly since: Stamp;
   /** The sum of the actor's increments, and the timestamp of the last one. */
   readonly sum: bigint;
   readonly stamp: Stamp;
   /**
-   * The part of the sum that a `SET`, deletion or expiry has reset, and the total's timestamp at that point; `NO_STAMP`
+   * The part of the sum that a `SET` or deletion has reset, and the total's timestamp at that point; `NO_STAMP`
    * if there was no reset.
    */
   readonly replaced: bigint;
   readonly replacedStamp: Stamp;
+}
+
+/** The expiry of one part of a counter: a last-writer-wins register. */
+export interface Lifetime {
+  readonly dot: Dot;
+  /** As in `Expiry`, or `NO_TTL`. */
+  readonly atMs: number;
+  /** Whether a replica has seen the time pass, so that the part is not in the record's value. */
+  readonly isDropped: boolean;
+}
+
+/** Like `NEVER`, for a lifetime that no `PERSIST` has written: it has the dot of the `SET` or deletion that it follows. */
+export const NO_TTL = -2;
+
+export interface Lifetimes {
+  readonly ofBase: Lifetime | undefined;
+  /** False if the record's value is made of generations only. */
+  readonly hasBaseValue: boolean;
+  /** Whether only the newest generation is current, as in a rate limiter's later windows. */
+  readonly isNewestAlone: boolean;
+  /** Oldest first. */
+  readonly ofGenerations: readonly (Lifetime | undefined)[];
+  /** The base and the generations that began up to this timestamp have ended for good; `NO_STAMP` if none has. */
+  readonly endedUpTo: Stamp;
+  /** The Unix time in milliseconds at which a part of the value expires before the key does; `NEVER` if none will. */
+  readonly earlyEndMs: number;
 }
 
 /**
@@ -37,25 +60,27 @@ export interface ActorTotal {
 export interface Counter {
   /** The dot of the base; undefined if the key was missing at the first increment. */
   readonly base: Dot | undefined;
-  /** The dot of the expiry that removed the base and its increments before the next increment. */
-  readonly expired: Dot | undefined;
-  /** False if the base is a deletion, expired or missing, and so counts as 0. */
+  /** The dot of the last eviction, or deletion of the field, unless a later base has replaced it. */
+  readonly deletion: Dot | undefined;
+  /** False if the base is a deletion, deleted or missing, and so counts as 0. */
   readonly isOnValue: boolean;
   /** The base's value, if the record's value includes increments. Undefined if the two are equal. */
   readonly baseValue: Uint8Array | undefined;
-  /** In the order of `Actors.compare`. */
+  /** Of all generations, in the order of `compareTotals`. */
   readonly totals: readonly ActorTotal[];
   /** Set if the key is or was a HyperLogLog. Its registers hide any increments. */
   readonly sketches?: Sketches | undefined;
+  /** Undefined if the record's expiry applies to the base and all generations, as in nearly every record. */
+  readonly lifetimes?: Lifetimes | undefined;
   /**
-   * A fingerprint of the base, the effective increments and the sketches: records with the same dot may have merged
-   * different ones. It omits state that does not affect the value, because a replica that has collected a tombstone
+   * A fingerprint of the base, the effective increments, sketches and lifetimes: records with the same dot may have
+   * merged different ones. It omits state that does not affect the value, because a replica that has collected a tombstone
    * lacks that state. 0 if the record's dot identifies the value.
    */
   readonly mark: number;
 }
 
-/** Limits the actors per counter. An actor's total stays until the key is deleted. */
+/** Limits the totals per counter. A total stays until the key's tombstone is collected, or its generation has ended. */
 export const MAX_TOTALS = 1_000;
 
 /** A longer value is not a number. Redis has the same limit for floats (object.c, `getLongDoubleFromObject`). */
@@ -73,9 +98,25 @@ export function latin1Of(bytes: Uint8Array): string {
 /** The timestamp of the first write that a record is built on. @param stamp that of the record's dot. */
 export function oldestStampOf(stamp: Stamp, counter: Counter | undefined): Stamp {
   if (counter === undefined) return stamp;
-  let oldest = Math.min(stamp, (counter.base ?? counter.expired)?.stamp ?? stamp);
+  let oldest = Math.min(stamp, (counter.base ?? counter.deletion)?.stamp ?? stamp);
   for (const { since } of counter.totals) oldest = Math.min(oldest, since);
   return Math.min(oldest, counter.sketches?.live[0]?.since.stamp ?? oldest);
+}
+
+export function isSameLifetime(a: Lifetime | undefined, b: Lifetime | undefined): boolean {
+  if (a === undefined || b === undefined) return a === b;
+  return a.dot.stamp === b.dot.stamp && a.dot.actor === b.dot.actor && a.atMs === b.atMs && a.isDropped === b.isDropped;
+}
+
+export function isSameLifetimes(a: Lifetimes | undefined, b: Lifetimes | undefined): boolean {
+  if (a === undefined || b === undefined) return a === b;
+  return (
+    a.endedUpTo === b.endedUpTo &&
+    a.hasBaseValue === b.hasBaseValue &&
+    isSameLifetime(a.ofBase, b.ofBase) &&
+    a.ofGenerations.length === b.ofGenerations.length &&
+    a.ofGenerations.every((lifetime, i) => isSameLifetime(lifetime, b.ofGenerations[i]))
+  );
 }
 
 /** Whether the total has increments that were not reset. */
@@ -98,16 +139,21 @@ export function valueOnBase(
   return { value: Buffer.from(textOfUnits(sum)), baseValue };
 }
 
-/** The CRDT merge of two lists of totals: for each actor, the latest sum and the latest reset. */
+export function compareTotals(actors: Actors, a: ActorTotal, b: ActorTotal): number {
+  return actors.compare(a.actor, b.actor) || a.since - b.since;
+}
+
+/** The CRDT merge of two lists of totals: for each actor and generation, the latest sum and the latest reset. */
 export function joinTotals(actors: Actors, a: readonly ActorTotal[], b: readonly ActorTotal[]): readonly ActorTotal[] {
   if (a.length === 0 || b.length === 0) return a.length === 0 ? b : a;
-  const joined = new Map<ActorIndex, ActorTotal>();
-  for (const total of a) joined.set(total.actor, total);
-  for (const total of b) {
-    const other = joined.get(total.actor);
-    joined.set(total.actor, other === undefined ? total : joinTotal(other, total));
+  const joined: ActorTotal[] = [];
+  for (const total of [...a, ...b].sort((x, y) => compareTotals(actors, x, y))) {
+    const last = joined.at(-1);
+    if (last?.actor !== total.actor) joined.push(total);
+    else if (last.since === total.since) joined[joined.length - 1] = joinTotal(last, total);
+    else joined[joined.length - (isRaise(last) && isRaise(total) ? 1 : 0)] = total;
   }
-  return [...joined.values()].sort((x, y) => actors.compare(x.actor, y.actor));
+  return joined;
 }
 
 /** Whether `joinTotals` would add nothing to `a`. */
@@ -118,7 +164,6 @@ export function includesTotals(a: readonly ActorTotal[], b: readonly ActorTotal[
 }
 
 function joinTotal(a: ActorTotal, b: ActorTotal): ActorTotal {
-  if (a.since !== b.since) return a.since > b.since ? a : b;
   const { sum, stamp } = a.stamp >= b.stamp ? a : b;
   const { replaced, replacedStamp } = a.replacedStamp >= b.replacedStamp ? a : b;
   return { actor: a.actor, since: a.since, sum, stamp, replaced, replacedStamp };
@@ -130,17 +175,23 @@ export function replaceAll(totals: readonly ActorTotal[]): readonly ActorTotal[]
   return totals.map(total => ({ ...total, replaced: total.sum, replacedStamp: total.stamp }));
 }
 
-/** Returns the totals after an increment by `units`. */
+/** Returns the totals after an increment of the generation `since` by `units`. */
 export function addUnits(
   actors: Actors,
   totals: readonly ActorTotal[],
+  since: Stamp,
   { actor, stamp }: Dot,
   units: bigint,
 ): readonly ActorTotal[] {
-  const held = totals.find(total => total.actor === actor);
-  const first = { actor, since: stamp, sum: units, stamp, replaced: 0n, replacedStamp: NO_STAMP };
-  if (held === undefined) return joinTotals(actors, totals, [first]);
-  const { since, sum, replaced, replacedStamp } = held;
+  const held = totals.find(total => total.actor === actor && total.since === since && !isRaise(total));
+  if (held === undefined) {
+    // A total that begins with a sum of 0 would pass for a raise once it is reset.
+    const replaced = units === 0n ? 1n : 0n;
+    return joinTotals(actors, totals, [
+      { actor, since, sum: units + replaced, stamp, replaced, replacedStamp: NO_STAMP },
+    ]);
+  }
+  const { sum, replaced, replacedStamp } = held;
   return totals.map(total =>
     total === held ? { actor, since, sum: sum + units, stamp, replaced, replacedStamp } : total,
   );
@@ -148,10 +199,14 @@ export function addUnits(
 
 /**
  * The total that names an actor's last write to a HyperLogLog, for gossip and sessions. It is reset from the start, so
- * it adds nothing to a number, and it supersedes the actor's earlier total.
+ * it adds nothing to a number. It belongs to no generation, and supersedes the one for the actor's previous write.
  */
 export function totalOfRaise({ actor, stamp }: Dot): ActorTotal {
   return { actor, since: stamp, sum: 0n, stamp, replaced: 0n, replacedStamp: stamp };
+}
+
+export function isRaise({ since, stamp, replacedStamp, sum }: ActorTotal): boolean {
+  return since === stamp && replacedStamp === stamp && sum === 0n;
 }
 
 /** XORed into the actor's hash, so that the same dot contributes differently in each role. */
@@ -159,11 +214,22 @@ const BASE_TAG = 0x2c1b3c6d;
 const SUM_TAG = 0x297a2d39;
 const REPLACED_TAG = 0x1b56c4e9;
 const RAISE_TAG = 0x4cf5ad43;
+const LIFETIME_TAG = 0x7f4a7c15;
 
 const MARK_WORDS = new Uint32Array(2);
 
-/** Computes `Counter.mark` (53 bits). */
-export function markOf(actors: Actors, { base, isOnValue, totals, sketches }: Omit<Counter, 'mark'>): number {
+const NO_LIFETIMES: readonly never[] = [];
+
+/**
+ * Computes `Counter.mark` (53 bits).
+ *
+ * @param lifetimes the parts whose expiry is not the record's: when each began, and the dot of its expiry.
+ */
+export function markOf(
+  actors: Actors,
+  { base, isOnValue, totals, sketches }: Pick<Counter, 'base' | 'isOnValue' | 'totals' | 'sketches'>,
+  lifetimes: readonly { readonly since: Stamp; readonly dot: Dot | undefined }[] = NO_LIFETIMES,
+): number {
   // A field was set while another node deleted later increments of it. The record's dot then does not identify its
   // value.
   const isBaseEarlier = isOnValue && base !== undefined && totals.some(({ stamp }) => stamp >= base.stamp);
@@ -178,6 +244,14 @@ export function markOf(actors: Actors, { base, isOnValue, totals, sketches }: Om
     add(total, SUM_TAG);
     if (total.replacedStamp !== NO_STAMP) add({ actor: total.actor, stamp: total.replacedStamp }, REPLACED_TAG);
   }
+  for (const { since, dot } of lifetimes)
+    toggleInto(
+      words,
+      0,
+      since ^ LIFETIME_TAG,
+      dot?.stamp ?? NO_STAMP,
+      dot === undefined ? 0 : actors.wordOf(dot.actor),
+    );
   if (oldest !== undefined) {
     for (const { since, checksum } of sketches!.live) add(since, checksum);
     for (const total of totals) if (total.stamp >= oldest.stamp) add(total, RAISE_TAG);

@@ -16,7 +16,8 @@ import { compareDots, type Dot, EMPTY_VECTOR } from '../../cluster/clocks/vector
 import { assert } from '../../lib/assert.ts';
 import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
-import { DELETED, isSameDot, mergeRecords, type StoredRecord } from './record.ts';
+import { mergeRecords } from './merge-records.ts';
+import { DELETED, isSameDot, type StoredRecord } from './record.ts';
 
 /** A field's record: a value without an expiry, or a deletion. It has no counter. */
 export interface MappedField extends StoredRecord {

@@ -2,7 +2,6 @@ import type { ActorIndex, Actors } from '../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { MAX_VECTOR_ENTRIES, type VersionVector } from '../../cluster/clocks/vector-clock.ts';
 import type { Counter } from './counter-crdt.ts';
-import { withoutRegisters } from './hyperloglog-crdt.ts';
 import { NEVER, type StoredRecord } from './record.ts';
 
 /**
@@ -104,12 +103,10 @@ export class RecordDraft {
     this.counter = undefined;
   }
 
+  /** Only for a record without a counter. */
   dropValue(): void {
     this.value = undefined;
     this.valueInPlace = false;
-    const { counter } = this;
-    if (counter !== undefined)
-      this.counter = { ...counter, baseValue: undefined, sketches: withoutRegisters(counter.sketches) };
   }
 
   /** Copies all fields of a record. */

@@ -1,18 +1,13 @@
 import type { ActorIndex, Actors } from '../../cluster/clocks/actors.ts';
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import { EMPTY_VECTOR } from '../../cluster/clocks/vector-clock.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { PackedRecords, RecordRef } from '../hash-table/packed-records.ts';
-import { extraBytesOf } from './hyperloglog-crdt.ts';
-import {
-  baseOf,
-  compareBases,
-  counterAfterOverwrite,
-  DELETED,
-  isIncrementOf,
-  isSameDot,
-  mergeRecords,
-  type StoredRecord,
-} from './record.ts';
+import { isSameLifetimes } from './counter-crdt.ts';
+import { flattened, withOverwrite } from './counter-writes.ts';
+import { extraBytesOf, type Sketch } from './hyperloglog-crdt.ts';
+import { isIncrementOf, mergeRecords } from './merge-records.ts';
+import { baseOf, compareOptionalDots, DELETED, isSameDot, type StoredRecord } from './record.ts';
 import { RecordDraft } from './record-draft.ts';
 
 /**
@@ -32,10 +27,30 @@ export class RecordMerger {
   readonly #records: PackedRecords;
   #changed = false;
   #isConflict = false;
+  readonly #allowsLifetimes: () => boolean;
+  /** A node that has written `Lifetimes` knew that all members decode them, even if this one does not know yet. */
+  #hasSeenLifetimes = false;
 
-  constructor(actors: Actors, records: PackedRecords) {
+  /** @param allowsLifetimes as for `RecordStore`. */
+  constructor(actors: Actors, records: PackedRecords, allowsLifetimes: () => boolean) {
+    this.#allowsLifetimes = allowsLifetimes;
     this.#actors = actors;
     this.#records = records;
+  }
+
+  /** Whether counters must stay `flattened`. */
+  get isFlat(): boolean {
+    return !this.#hasSeenLifetimes && !this.#allowsLifetimes();
+  }
+
+  /** Call this with each record that comes from another node or from the disk. */
+  observe({ counter }: StoredRecord): void {
+    if (counter?.lifetimes !== undefined) this.#hasSeenLifetimes = true;
+  }
+
+  /** The record in a form that every member can decode. */
+  decodable(record: StoredRecord): StoredRecord {
+    return record.counter?.lifetimes !== undefined && this.isFlat ? flattened(this.#actors, record) : record;
   }
 
   /** Compares the record's dot with the given one: negative if it is lower, 0 if equal, positive if higher. */
@@ -60,9 +75,13 @@ export class RecordMerger {
       const actor = records.actorOf(ref);
       if (actor !== draft.actor) draft.vector.add(actor, records.stampOf(ref));
       records.joinVector(ref, draft.vector);
-      const counter = records.counterOf(ref);
-      if (counter !== undefined && draft.counter === undefined)
-        draft.counter = counterAfterOverwrite(counter, { actor: draft.actor, stamp: draft.stamp }, draft.value);
+      if (draft.counter === undefined && records.counterOf(ref) !== undefined) {
+        const dot = { actor: draft.actor, stamp: draft.stamp };
+        const expiry = draft.expires ? { dot, atMs: draft.expiryAtMs } : undefined;
+        const written = { dot, value: draft.value, vector: EMPTY_VECTOR, expiry };
+        const held = records.read(ref, records.hasValue(ref) ? NO_BYTES : undefined);
+        draft.counter = this.decodable(withOverwrite(this.#actors, held, written)).counter;
+      }
     }
     if (draft.vector.size > 0) draft.vector.bound(this.#actors, draft.actor);
   }
@@ -106,16 +125,15 @@ export class RecordMerger {
     }
     const held = this.#records.read(ref);
     const [heldBase, base] = [baseOf(held), baseOf(incoming)];
-    const order = compareBases(this.#actors, heldBase, base);
-    const [later, earlier] = order > 0 ? [held, base.base] : [incoming, heldBase.base];
+    const order = compareOptionalDots(this.#actors, heldBase, base);
+    const [later, earlier] = order > 0 ? [held, base] : [incoming, heldBase];
     this.draft.setVersion(later);
     this.#isConflict = order !== 0 && earlier !== undefined && !this.#isSupersededByDraft(earlier.actor, earlier.stamp);
-    const merged = mergeRecords(this.#actors, held, incoming);
+    const merged = this.decodable(mergeRecords(this.#actors, held, incoming));
     this.draft.setVersion(merged);
     this.draft.vector.bound(this.#actors, merged.dot.actor);
     this.#changed = !isSameRecord(held, merged);
-    const isReplacement = isSameDot(base.base, incoming.dot);
-    if (order > 0 && isReplacement) return 'behind';
+    if (isSameDot(base, incoming.dot) && !isSameDot(base, baseOf(merged))) return 'behind';
     return this.#changed ? 'stored' : 'same';
   }
 
@@ -190,21 +208,25 @@ export function includesRecord(actors: Actors, held: StoredRecord, incoming: Sto
   return isSameRecord(held, mergeRecords(actors, held, incoming));
 }
 
-/** The mark covers the sketches and their checksums, but not which registers were dropped. */
 function isSameSketches({ counter: a }: StoredRecord, { counter: b }: StoredRecord): boolean {
   if (a?.sketches === undefined || b?.sketches === undefined) return a?.sketches === b?.sketches;
   const [x, y] = [a.sketches, b.sketches];
-  return a.mark === b.mark && x.expiredUpTo === y.expiredUpTo && extraBytesOf(x) === extraBytesOf(y);
+  const isSame = ({ since, checksum }: Sketch, i: number): boolean =>
+    isSameDot(since, x.live[i]?.since) && checksum === x.live[i]!.checksum;
+  return (
+    a.mark === b.mark && x.evictedUpTo === y.evictedUpTo && extraBytesOf(x) === extraBytesOf(y) && y.live.every(isSame)
+  );
 }
 
 /** Whether two records, one of which was merged into the other, have the same state. */
 function isSameRecord(a: StoredRecord, b: StoredRecord): boolean {
-  const [baseA, baseB] = [baseOf(a), baseOf(b)];
   const [totalsA, totalsB] = [a.counter?.totals ?? [], b.counter?.totals ?? []];
   return (
     isSameDot(a.dot, b.dot) &&
-    isSameDot(baseA.base, baseB.base) &&
-    isSameDot(baseA.expired, baseB.expired) &&
+    isSameDot(baseOf(a), baseOf(b)) &&
+    isSameDot(a.counter?.deletion, b.counter?.deletion) &&
+    a.counter?.isOnValue === b.counter?.isOnValue &&
+    isSameLifetimes(a.counter?.lifetimes, b.counter?.lifetimes) &&
     isSameDot(a.expiry?.dot, b.expiry?.dot) &&
     (a.value === undefined) === (b.value === undefined) &&
     isSameSketches(a, b) &&

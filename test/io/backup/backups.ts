@@ -21,7 +21,8 @@ import { NodeTable, type StoredKeyspace } from '../../../src/node/persistence/no
 import { OLDEST_PROPOSED_VERSION } from '../../../src/protocol/redis/log-version.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { unitsIn } from '../../../src/storage/records/counter-crdt.ts';
-import { NEVER, type StoredRecord, withIncrement } from '../../../src/storage/records/record.ts';
+import { withIncrement } from '../../../src/storage/records/counter-writes.ts';
+import { NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
 import { testMachine } from '../../keyspaces/strong/test-machine.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
@@ -155,7 +156,7 @@ function writeShard(disk: Disk, actors: Actors, { id, map, nodeMap, keys }: Shar
 export function recordOf(actors: Actors, { stamp, actor = 'n1.00', value, expiryAtMs, adds }: Version): StoredRecord {
   const dot = { actor: actors.intern(actor), stamp };
   if (adds !== undefined)
-    return withIncrement(actors, undefined, { dot, units: unitsIn(Buffer.from(String(adds)))!, hasExpired: false });
+    return withIncrement(actors, undefined, { dot, wallMs: 0, isFlat: false }, unitsIn(Buffer.from(String(adds)))!);
   return {
     dot,
     value: value === undefined ? undefined : Buffer.from(value, 'latin1'),

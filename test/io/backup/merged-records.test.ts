@@ -8,7 +8,8 @@ import { Backup, BackupError } from '../../../src/io/backup/backup.ts';
 import { MergedRecords } from '../../../src/io/backup/merged-records.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { mergeRecords, type StoredRecord } from '../../../src/storage/records/record.ts';
+import { mergeRecords } from '../../../src/storage/records/merge-records.ts';
+import type { StoredRecord } from '../../../src/storage/records/record.ts';
 import { isLong, SLOW } from '../../support/long.ts';
 import { backupMaker, flipIn, recordOf, type Version } from './backups.ts';
 

@@ -123,29 +123,30 @@ describe('A mirror keyspace of three nodes', () => {
     for (const ask of asks.slice(1)) expect(ask(`MGET ${keys.join(' ')}`)).toBe('*2\r\n$1\r\n1\r\n$1\r\n1\r\n');
   });
 
-  it.each([
-    ['INCR k', ':1\r\n'],
-    ['SET k 5', ':0\r\n'],
-  ])('agrees on the TTL of a counter after a flush between %s and a concurrent increment', (first, hasTtl) => {
-    nodes.lost = without('n1n2', 'n1n3', 'n2n3');
-    for (const [name, ...lines] of [
-      ['n1', first],
-      ['n3', 'FLUSHDB'],
-      ['n2', 'INCR k', 'EXPIRE k 100'],
-    ] as const) {
-      asker(nodes, name)(...lines);
-      nodes.advance(20);
-    }
-    // n1 merges both counters before it learns of the flush. n2 never holds the earlier one.
-    nodes.lost = envelope => without('n1n3', 'n2n3')(envelope) || (envelope.to === 'n2' && envelope.bytes[2] === DELTA);
-    nodes.advance(1_000);
-    nodes.lost = without('n1n2', 'n2n3');
-    nodes.advance(1_000);
-    nodes.lost = () => false;
-    nodes.advance(2_000);
-    nodes.lost = () => true;
-    expect(asks.map(ask => ask('GET k', 'PERSIST k'))).toEqual(Array(3).fill(`$1\r\n1\r\n${hasTtl}`));
-  });
+  it.each(['INCR k', 'SET k 5'])(
+    'keeps the TTL of a counter after a flush between %s and a concurrent increment',
+    first => {
+      nodes.lost = without('n1n2', 'n1n3', 'n2n3');
+      for (const [name, ...lines] of [
+        ['n1', first],
+        ['n3', 'FLUSHDB'],
+        ['n2', 'INCR k', 'EXPIRE k 100'],
+      ] as const) {
+        asker(nodes, name)(...lines);
+        nodes.advance(20);
+      }
+      // n1 merges both counters before it learns of the flush. n2 never holds the earlier one.
+      nodes.lost = envelope =>
+        without('n1n3', 'n2n3')(envelope) || (envelope.to === 'n2' && envelope.bytes[2] === DELTA);
+      nodes.advance(1_000);
+      nodes.lost = without('n1n2', 'n2n3');
+      nodes.advance(1_000);
+      nodes.lost = () => false;
+      nodes.advance(2_000);
+      nodes.lost = () => true;
+      expect(asks.map(ask => ask('GET k', 'PERSIST k'))).toEqual(Array(3).fill('$1\r\n1\r\n:1\r\n'));
+    },
+  );
 
   it('completes a pull with slow later pages, while quick pulls from another peer succeed', SLOW, () => {
     nodes.lost = without('n1n2', 'n1n3');
@@ -212,8 +213,8 @@ describe('A mirror keyspace of three nodes', () => {
     nodes.lost = without('n1n3', 'n2n3');
     keyspaceOf(nodes, 'n1').flush();
     nodes.advance(100);
-    asks[2]!('DEL k', 'INCR k', 'EXPIRE k 86400');
-    asks[0]!('INCRBY k 100');
+    asks[2]!('DEL k', 'INCR k', 'EXPIRE k 900');
+    asks[0]!('INCRBY k 100', 'EXPIRE k 86400');
     nodes.lost = () => false;
     nodes.advance(2_000);
     for (const ask of asks) expect(ask('GET k', 'TTL k')).toMatch(/^\$3\r\n100\r\n:863\d\d/);

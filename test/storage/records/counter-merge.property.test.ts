@@ -1,17 +1,14 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { RecordStore } from '../../../src/storage/record-store.ts';
-import {
-  afterFlush,
-  dotsOf,
-  mergeRecords,
-  type StoredRecord,
-  withDeletion,
-} from '../../../src/storage/records/record.ts';
+import { afterFlush, withExpiry } from '../../../src/storage/records/counter-writes.ts';
+import { joinStates, recordOf, stateOf } from '../../../src/storage/records/generations.ts';
+import { mergeRecords } from '../../../src/storage/records/merge-records.ts';
+import { DELETED, dotsOf, type StoredRecord } from '../../../src/storage/records/record.ts';
 import { isVersion, storedVersionOf } from '../../../src/storage/records/versions.ts';
 import { isLong, SLOW } from '../../support/long.ts';
 import { aFieldDeletion, anExpiryStep, aStep, REPLICAS, run } from './counter-replicas.ts';
-import { plain } from './records.ts';
+import { freedAlike, plain } from './records.ts';
 
 const shown = (record: StoredRecord) => ({ ...plain(record), counter: record.counter });
 
@@ -32,16 +29,23 @@ test(
 
 test('merging counters is commutative, associative and idempotent', async () => {
   const aCommonStep = aStep.filter(([kind]) => kind !== 'collect');
-  const steps = fc.array(fc.oneof({ weight: 4, arbitrary: aCommonStep }, anExpiryStep), { maxLength: 40, size: 'max' });
+  const steps = fc.array(fc.oneof({ weight: 4, arbitrary: aCommonStep }, anExpiryStep, aFieldDeletion), {
+    maxLength: 40,
+    size: 'max',
+  });
   await fc.assert(
     fc.property(steps, all => {
-      const { actors, records } = run(all);
+      const { actors, records, nowMs } = run(all);
       const held = records.filter(record => record !== undefined);
       if (held.length < 3) return;
       const [a, b, c] = held as [StoredRecord, StoredRecord, StoredRecord];
       const merge = (x: StoredRecord, y: StoredRecord) => mergeRecords(actors, x, y);
       expect(shown(merge(a, b))).toEqual(shown(merge(b, a)));
-      expect(shown(merge(merge(a, b), c))).toEqual(shown(merge(a, merge(b, c))));
+      // The hot path must leave what the definition derives.
+      const defined = recordOf(actors, joinStates(actors, stateOf(actors, a), stateOf(actors, b)));
+      if (a.counter !== undefined) expect(merge(a, b)).toEqual({ ...merge(a, b), ...defined });
+      const [left, right] = freedAlike(actors, [merge(merge(a, b), c), merge(a, merge(b, c))], nowMs);
+      expect(shown(left!)).toEqual(shown(right!));
       expect(shown(merge(merge(a, b), b))).toEqual(shown(merge(a, b)));
     }),
     { numRuns: isLong ? 1000 : 400 },
@@ -52,7 +56,10 @@ test(
   'a store equals replicas under mergeRecords, and the same version has the same digest and value',
   SLOW,
   async () => {
-    const steps = fc.array(fc.oneof({ weight: 4, arbitrary: aStep }, anExpiryStep), { maxLength: 40, size: 'max' });
+    const steps = fc.array(fc.oneof({ weight: 4, arbitrary: aStep }, anExpiryStep, aFieldDeletion), {
+      maxLength: 40,
+      size: 'max',
+    });
     await fc.assert(
       fc.property(steps, all => {
         const { actors, records } = run(all);
@@ -113,7 +120,7 @@ test('a flush that removes a counter leaves nothing of its earlier versions', as
       const { actors, records } = run(all);
       const held = records.filter(record => record !== undefined);
       for (const record of held) {
-        const deleted = withDeletion(actors, record, { actor: record.dot.actor, stamp: 1_000 });
+        const deleted = withExpiry(actors, record, { dot: { actor: record.dot.actor, stamp: 2 ** 40 }, atMs: DELETED });
         for (let upTo = 0; upTo < all.length; upTo++)
           if (afterFlush(actors, deleted, upTo) === undefined) expect(afterFlush(actors, record, upTo)).toBeUndefined();
       }

@@ -1,17 +1,20 @@
 import * as fc from 'fast-check';
 import { expect } from 'vitest';
-import { EMPTY_VECTOR } from '../../../src/cluster/clocks/vector-clock.ts';
+import { stampAt, wallMsOf } from '../../../src/cluster/clocks/hybrid-clock.ts';
+import { type Dot, EMPTY_VECTOR } from '../../../src/cluster/clocks/vector-clock.ts';
 import { parseUnits } from '../../../src/protocol/redis/decimals.ts';
 import {
-  counterAfterOverwrite,
-  mergeRecords,
-  type StoredRecord,
-  withDeletion,
+  withExpiry,
   withIncrement,
-} from '../../../src/storage/records/record.ts';
+  withOverwrite,
+  withoutExpired,
+} from '../../../src/storage/records/counter-writes.ts';
+import { mergeRecords } from '../../../src/storage/records/merge-records.ts';
+import { DELETED, NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
 import { someActors } from './records.ts';
 
 export const REPLICAS = 4;
+const TTL_MS = 1_000;
 
 interface Write {
   readonly stamp: number;
@@ -44,46 +47,54 @@ export class Replicas {
   hasExpiries = false;
   #stamp = 0;
 
+  get nowMs(): number {
+    return wallMsOf(this.#stamp);
+  }
+
   write(at: number, kind: Write['kind'], amount: number): void {
     const dot = { actor: at, stamp: ++this.#stamp };
     const held = this.records[at];
     const seen = this.writes[at]!;
     this.writes[at] = new Set([...seen, { ...dot, kind, amount, seen }]);
-    if (kind === 'add') {
-      const units = parseUnits(String(amount))!;
-      const hasExpired = held?.value === undefined && held?.expiry !== undefined;
-      this.records[at] = withIncrement(this.actors, held, { dot, units, hasExpired });
-      return;
-    }
+    if (kind === 'add') return this.#add(dot, amount);
     const value = kind === 'set' ? Buffer.from(String(amount)) : undefined;
-    const counter = held?.counter && counterAfterOverwrite(held.counter, dot, value);
-    this.records[at] = { dot, value, vector: EMPTY_VECTOR, expiry: undefined, counter };
+    const written = { dot, value, vector: EMPTY_VECTOR, expiry: undefined };
+    this.records[at] = held?.counter === undefined ? written : withOverwrite(this.actors, held, written);
   }
 
-  /** An `EXPIRE`. The model's value is undefined from then on. */
-  expire(at: number): void {
-    const held = this.records[at];
-    if (held?.value === undefined) return;
-    this.records[at] = { ...held, expiry: { dot: { actor: at, stamp: ++this.#stamp }, atMs: 1_000 } };
-    this.hasExpiries = true;
+  #add(dot: Dot, amount: number): void {
+    const update = { dot, wallMs: wallMsOf(dot.stamp), isFlat: false };
+    this.records[dot.actor] = withIncrement(this.actors, this.records[dot.actor], update, parseUnits(String(amount))!);
   }
 
-  /** The expiry time has come: the replica drops the value, or an increment arrives there first. */
+  /** An `EXPIRE`, or with 0 a `PERSIST`. The model's value is undefined from then on. */
+  expire(at: number, ttls: number): void {
+    this.#setExpiry(at, ttls === 0 ? NEVER : wallMsOf(this.#stamp) + ttls * TTL_MS);
+  }
+
+  /** The expiry time comes: the replica drops the value, or an increment arrives there first. */
   pass(at: number, adds: boolean): void {
-    if (this.records[at]?.expiry === undefined) this.expire(at);
+    if (!this.records[at]?.expiry?.atMs) this.expire(at, 1);
     const held = this.records[at];
-    if (held?.expiry === undefined) return;
-    const dot = { actor: at, stamp: ++this.#stamp };
-    const counter = held.counter && { ...held.counter, baseValue: undefined };
-    if (adds) this.records[at] = withIncrement(this.actors, held, { dot, units: 1n, hasExpired: true });
-    else this.records[at] = { ...held, value: undefined, counter };
+    const atMs = held?.expiry?.atMs ?? NEVER;
+    if (held === undefined || atMs <= NEVER) return;
+    this.#stamp = Math.max(this.#stamp, stampAt(atMs));
+    if (adds) this.#add({ actor: at, stamp: ++this.#stamp }, 1);
+    else if (held.counter === undefined) this.records[at] = { ...held, value: undefined };
+    else this.records[at] = withoutExpired(this.actors, held, atMs);
   }
 
-  /** An `HDEL`, if this is a field's record. The model's value is undefined from then on. */
+  /** An `HDEL`, if this is a field's record, or an eviction. The model's value is undefined from then on. */
   deleteField(at: number): void {
+    this.#setExpiry(at, DELETED);
+  }
+
+  #setExpiry(at: number, atMs: number): void {
     const held = this.records[at];
     if (held?.value === undefined) return;
-    this.records[at] = withDeletion(this.actors, held, { actor: at, stamp: ++this.#stamp });
+    const expiry = { dot: { actor: at, stamp: ++this.#stamp }, atMs };
+    if (held.counter !== undefined) this.records[at] = withExpiry(this.actors, held, expiry);
+    else this.records[at] = { ...held, value: atMs === DELETED ? undefined : held.value, expiry };
     this.hasExpiries = true;
   }
 
@@ -125,7 +136,7 @@ export const aStep = fc.oneof(
 );
 
 export const anExpiryStep = fc.oneof(
-  fc.tuple(fc.constant('expire' as const), aPlace, fc.constant(0)),
+  fc.tuple(fc.constant('expire' as const), aPlace, fc.nat(2)),
   fc.tuple(fc.constant('pass' as const), aPlace, fc.nat(1)),
 );
 
@@ -142,7 +153,7 @@ export function run(steps: readonly Step[]): Replicas {
       for (const to of [...replicas.records.keys(), ...replicas.records.keys()])
         replicas.merge(to, (to + 1) % REPLICAS);
       replicas.beginCollection();
-    } else if (kind === 'expire') replicas.expire(at);
+    } else if (kind === 'expire') replicas.expire(at, other);
     else if (kind === 'delete-field') replicas.deleteField(at);
     else if (kind === 'pass') replicas.pass(at, other % 2 === 0);
     else replicas.write(at, kind, other);

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
 import { MalformedMessageError, readerOf } from '../../../src/lib/byte-reader.ts';
 import { ByteWriter } from '../../../src/lib/byte-writer.ts';
-import { mergeRecords } from '../../../src/storage/records/record.ts';
+import { mergeRecords } from '../../../src/storage/records/merge-records.ts';
 import { AT, EXPIRY_MS, raisedIn, recordIn, run } from './hyperloglog-replicas.ts';
 
 // A step is a kind, a replica, and the source of a merge or how far the clock jumps. The nth write raises register n.
@@ -20,7 +20,7 @@ it('An addition does not carry deleted registers into a sketch that survives the
   expect(raisedIn(recordIn(stores[2]!)?.value)).toEqual([2]);
 });
 
-it('A later EXPIRE undoes the eviction of a SET, but not once an addition has met the eviction, and replicas converge', () => {
+it('A later EXPIRE undoes the eviction of a SET, whether or not an addition has met the eviction first', () => {
   const replicas = run([
     ['set', 0, 0],
     ['merge', 1, 0],
@@ -35,10 +35,8 @@ it('A later EXPIRE undoes the eviction of a SET, but not once an addition has me
   replicas.merge(0, 2);
   expect(raisedIn(recordIn(stores[1]!)?.value)).toEqual([0, 2]);
   expect(recordIn(stores[0]!)?.value).toBeUndefined();
-  expect(stores[0]!.digests.bySlot.of(0)).not.toEqual(stores[1]!.digests.bySlot.of(0));
   replicas.merge(0, 1);
-  expect(recordIn(stores[0]!)?.value).toBeUndefined();
-  replicas.merge(1, 0);
+  expect(raisedIn(recordIn(stores[0]!)?.value)).toEqual([0, 2]);
   expect(stores[0]!.digests.bySlot.of(0)).toEqual(stores[1]!.digests.bySlot.of(0));
 });
 

@@ -3,11 +3,13 @@ import { expect, test } from 'vitest';
 import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
 import { readerOf } from '../../../src/lib/byte-reader.ts';
 import { ByteWriter } from '../../../src/lib/byte-writer.ts';
-import { afterFlush, mergeRecords, type StoredRecord } from '../../../src/storage/records/record.ts';
+import { afterFlush } from '../../../src/storage/records/counter-writes.ts';
+import { mergeRecords } from '../../../src/storage/records/merge-records.ts';
+import type { StoredRecord } from '../../../src/storage/records/record.ts';
 import { isVersion, storedVersionOf } from '../../../src/storage/records/versions.ts';
 import { isLong, SLOW } from '../../support/long.ts';
 import { AT, EXPIRY_MS, REPLICAS, Replicas, raisedIn, recordIn, run, stepsWithout } from './hyperloglog-replicas.ts';
-import { plain } from './records.ts';
+import { freedAlike, plain } from './records.ts';
 
 const RUNS = { numRuns: isLong ? 3_000 : 200 };
 
@@ -36,7 +38,8 @@ test('merging HyperLogLogs is commutative, associative and idempotent, byte for 
       const [a, b, c] = records as [StoredRecord, StoredRecord, StoredRecord];
       const merge = (x: StoredRecord, y: StoredRecord) => mergeRecords(actors, x, y);
       expect(shown(merge(a, b))).toEqual(shown(merge(b, a)));
-      expect(shown(merge(merge(a, b), c))).toEqual(shown(merge(a, merge(b, c))));
+      const [left, right] = freedAlike(actors, [merge(merge(a, b), c), merge(a, merge(b, c))], EXPIRY_MS);
+      expect(shown(left)).toEqual(shown(right));
       expect(shown(merge(merge(a, b), b))).toEqual(shown(merge(a, b)));
     }),
     RUNS,

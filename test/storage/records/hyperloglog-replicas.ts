@@ -1,20 +1,22 @@
 import * as fc from 'fast-check';
 import { expect } from 'vitest';
-import type { Dot } from '../../../src/cluster/clocks/vector-clock.ts';
+import { STAMP_EPOCH_MS, stampAt, wallMsOf } from '../../../src/cluster/clocks/hybrid-clock.ts';
 import { HyperLogLog, isHyperLogLog, REGISTERS } from '../../../src/protocol/hyperloglog/hyperloglog.ts';
 import { RecordStore } from '../../../src/storage/record-store.ts';
-import { DELETED, isSameDot, NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
+import { DELETED, NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
 import { isSameVersion, storedVersionOf } from '../../../src/storage/records/versions.ts';
 import { someActors } from './records.ts';
 
 export const REPLICAS = 4;
 export const AT = [0, 7, Buffer.from('k')] as const;
-export const EXPIRY_MS = 1_000;
+const TTL_MS = 1_000;
+/** Every TTL of a run has passed by then. */
+export const EXPIRY_MS = STAMP_EPOCH_MS + 100 * TTL_MS;
 
 /** Its index among all writes is the register that it raises, if any. */
 interface Write {
   readonly index: number;
-  readonly kind: 'raise' | 'set' | 'removal';
+  readonly kind: 'raise' | 'set' | 'text' | 'removal' | 'expiry' | 'extension';
   /** The writes that its node had. */
   readonly seen: ReadonlySet<Write>;
 }
@@ -40,8 +42,6 @@ export class Replicas {
   readonly stores = Array.from({ length: REPLICAS }, () => this.newStore());
   readonly #writes: ReadonlySet<Write>[] = new Array(REPLICAS).fill(new Set());
   readonly #clocks: number[] = new Array(REPLICAS).fill(0);
-  /** The evictions and `EXPIRE`s of versions that nothing has been added to. */
-  readonly #expiries: { readonly kind: Kind; readonly version: Dot; readonly stamp: number }[] = [];
   #count = 0;
   /** False once a replica has dropped an expired value, which may have been the only copy of an addition. */
   #mustKeep = true;
@@ -59,50 +59,40 @@ export class Replicas {
     const held = recordIn(store);
     if (kind === 'merge') return this.merge(at, n);
     if (kind === 'collect') return this.#collect(at);
+    const endMs = held?.expiry !== undefined && held.expiry.atMs > NEVER ? held.expiry.atMs : undefined;
+    if (kind === 'recreate' && endMs !== undefined) this.#clocks[at] = Math.max(this.#clocks[at]!, stampAt(endMs));
     this.#clocks[at]! += 1 + n;
     const stamp = this.#clocks[at]!;
-    const dot = { actor: at, stamp };
-    const hasExpiry = (held?.expiry?.atMs ?? NEVER) > NEVER;
-    if (kind === 'raise' && (held?.value === undefined || isHyperLogLog(held.value))) {
-      if (hasExpiry && held?.value === undefined) this.#log(at, 'removal');
-      store.raise(...AT, raised(held?.value, this.#log(at, 'raise'), n === 2), dot, 0);
-    } else if (kind === 'recreate' && hasExpiry) {
-      this.#log(at, 'removal');
-      store.raise(...AT, raised(undefined, this.#log(at, 'raise'), false), dot, EXPIRY_MS);
+    const [dot, wallMs] = [{ actor: at, stamp }, wallMsOf(stamp)];
+    const value = endMs !== undefined && endMs <= wallMs ? undefined : held?.value;
+    const ttl = (hasTtl: boolean): number => (hasTtl ? wallMs + TTL_MS : NEVER);
+    if ((kind === 'raise' || kind === 'recreate') && (value === undefined || isHyperLogLog(value))) {
+      if (endMs !== undefined && value === undefined) this.#log(at, 'expiry');
+      store.raise(...AT, raised(value, this.#log(at, 'raise'), n === 2), dot, wallMs);
     } else if (kind === 'set') {
-      store.putValue(...AT, raised(undefined, this.#log(at, 'set'), n === 2), stamp, at, n === 1 ? EXPIRY_MS : NEVER);
+      store.putValue(...AT, raised(undefined, this.#log(at, 'set'), n === 2), stamp, at, ttl(n === 1));
     } else if (kind === 'text' || kind === 'delete') {
-      this.#log(at, 'removal');
+      this.#log(at, kind === 'text' ? kind : 'removal');
       store.putValue(...AT, kind === 'text' ? Buffer.from('12') : undefined, stamp, at, NEVER);
-    } else if (kind === 'evict' && this.#admitExpiry(kind, held, stamp)) {
-      this.#log(at, 'removal');
+    } else if (kind === 'evict' && value !== undefined) {
+      // Before the first addition, an eviction is an expiry like any other.
+      this.#log(at, held!.counter === undefined ? 'expiry' : 'removal');
       store.setExpiry(...AT, DELETED, stamp, at);
-    } else if (kind === 'expire' && this.#admitExpiry(kind, held, stamp)) {
-      store.setExpiry(...AT, n === 0 ? NEVER : EXPIRY_MS, stamp, at);
+    } else if (kind === 'expire' && value !== undefined) {
+      this.#log(at, 'extension');
+      store.setExpiry(...AT, ttl(n !== 0), stamp, at);
     } else if (kind === 'drop') {
-      if (store.expiry.dropExpiredValue(...AT, EXPIRY_MS)) this.#mustKeep = false;
-    } else if (kind === 'add' && !isHyperLogLog(held?.value ?? Buffer.of())) {
-      store.addUnits(...AT, 10n ** 17n, dot, 0);
+      if (store.expiry.dropExpiredValue(...AT, endMs ?? 0)) this.#mustKeep = false;
+    } else if (kind === 'add' && !isHyperLogLog(value ?? Buffer.of())) {
+      if (endMs !== undefined && value === undefined) this.#log(at, 'expiry');
+      store.addUnits(...AT, 10n ** 17n, dot, wallMs);
     }
-  }
-
-  /**
-   * Before the first addition, an eviction is an expiry like any other, and a later `EXPIRE` undoes it. The key may
-   * then stay or go, which `check` cannot express. So the second step of that race is left out; it has its own test.
-   */
-  #admitExpiry(kind: 'evict' | 'expire', held: StoredRecord | undefined, stamp: number): boolean {
-    if (held?.value === undefined) return false;
-    if (held.counter !== undefined) return true;
-    const rivals = this.#expiries.filter(other => other.kind !== kind && isSameDot(other.version, held.dot));
-    if (rivals.some(other => (kind === 'expire' ? stamp >= other.stamp : other.stamp >= stamp))) return false;
-    this.#expiries.push({ kind, version: held.dot, stamp });
-    return true;
   }
 
   #log(at: number, kind: Write['kind']): number {
     const seen = this.#writes[at]!;
     this.#writes[at] = new Set([...seen, { index: this.#count, kind, seen }]);
-    return this.#count++;
+    return kind === 'extension' ? this.#count : this.#count++;
   }
 
   merge(to: number, from: number): void {
@@ -121,16 +111,22 @@ export class Replicas {
   }
 
   /**
-   * A register is gone if a write has replaced the key after observing it. It is there unless such a write came later,
-   * or was concurrent.
+   * A register is gone if a write has replaced the key after observing it. Only an expiry can be undone, by an `EXPIRE`
+   * that its node has missed. A register is there unless a replacing write came later, or was concurrent, as a
+   * `SET` is whose expiry was undone.
    */
   check(at: number): void {
     const writes = [...this.#writes[at]!];
     const found = raisedIn(recordIn(this.stores[at]!)?.value);
-    for (const write of writes.filter(({ kind }) => kind !== 'removal')) {
-      const replacing = writes.filter(other => other !== write && other.kind !== 'raise');
-      if (replacing.some(({ seen }) => seen.has(write))) expect(found).not.toContain(write.index);
-      else if (this.#mustKeep && replacing.every(other => write.seen.has(other))) expect(found).toContain(write.index);
+    const isFinal = ({ kind, seen }: Write): boolean =>
+      kind !== 'expiry' || writes.every(other => other.kind !== 'extension' || seen.has(other));
+    const mayHaveRevivedSet = writes.some(
+      each => !isFinal(each) && [...each.seen].some(({ kind }) => kind === 'set' || kind === 'text'),
+    );
+    for (const write of writes.filter(({ kind }) => kind === 'raise' || kind === 'set')) {
+      const replacing = writes.filter(other => other !== write && other.kind !== 'raise' && other.kind !== 'extension');
+      if (replacing.some(other => other.seen.has(write) && isFinal(other))) expect(found).not.toContain(write.index);
+      else if (this.#mustKeep && replacing.every(other => write.seen.has(other)) && !mayHaveRevivedSet) expect(found).toContain(write.index);
     }
   }
 }

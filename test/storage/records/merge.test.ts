@@ -1,7 +1,8 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { compareDots, EMPTY_VECTOR, MAX_VECTOR_ENTRIES } from '../../../src/cluster/clocks/vector-clock.ts';
-import { mergeRecords, NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
+import { mergeRecords } from '../../../src/storage/records/merge-records.ts';
+import { NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
 import { aRecord, plain, someActors, valueOfDot } from './records.ts';
 
 const actors = someActors();

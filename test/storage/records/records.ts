@@ -4,6 +4,8 @@ import { type ActorIndex, Actors } from '../../../src/cluster/clocks/actors.ts';
 import type { Stamp } from '../../../src/cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../../src/cluster/clocks/vector-clock.ts';
 import { MAX_VECTOR_ENTRIES, type VersionVector } from '../../../src/cluster/clocks/vector-clock.ts';
+import { withoutExpired } from '../../../src/storage/records/counter-writes.ts';
+import { endOf, stateOf } from '../../../src/storage/records/generations.ts';
 import type { Expiry, StoredRecord } from '../../../src/storage/records/record.ts';
 
 /** More actors than a vector has entries. Their order by name differs from that of their indexes. */
@@ -67,4 +69,18 @@ export function plain(record: StoredRecord | undefined) {
 /** Long values as length and checksum, which are quick to compare. */
 function plainBytes(bytes: Uint8Array): string {
   return bytes.length > 500 ? `${bytes.length} bytes, ${crc32(bytes)}` : Buffer.from(bytes).toString('latin1');
+}
+
+/**
+ * Two merges of the same records, ready to compare. Replicas free the bytes of an expired value at different times, and
+ * an eviction frees them too, so only one of the two may still hold them. They are then freed in both.
+ *
+ * @param expiredMs a time at which every value that a replica has dropped is expired.
+ */
+export function freedAlike(actors: Actors, pair: readonly StoredRecord[], expiredMs: number): readonly StoredRecord[] {
+  if (new Set(pair.map(record => stateOf(actors, record).value === undefined)).size === 1) return pair;
+  return pair.map(record => {
+    if (record.counter !== undefined) return withoutExpired(actors, record, expiredMs);
+    return endOf(record.expiry) <= expiredMs ? { ...record, value: undefined } : record;
+  });
 }

@@ -43,7 +43,10 @@ export function unobservedBy(
   if (!isOverwrite || isFieldKey(key)) return undefined;
   const held = heldTotals(keyspace, slot, key);
   const isMissed = (total: ActorTotal): boolean =>
-    !counter?.totals.some(({ actor, replacedStamp }) => actor === total.actor && replacedStamp >= total.stamp);
+    !counter?.totals.some(
+      ({ actor, since, replacedStamp }) =>
+        actor === total.actor && since === total.since && replacedStamp >= total.stamp,
+    );
   const totals = held === undefined ? NO_TOTALS : keyspace.earlierTotals.before(dot, held).filter(isMissed);
   const fieldsStamp = newestFieldStamp(keyspace, slot, key);
   return fieldsStamp !== NO_STAMP || totals.length > 0 ? { totals, fieldsStamp } : undefined;

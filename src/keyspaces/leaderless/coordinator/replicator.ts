@@ -7,7 +7,6 @@ import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { Merge, Mutation } from '../../../storage/operations/mutation.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../../storage/record-store.ts';
 import { NEVER, type StoredRecord } from '../../../storage/records/record.ts';
-import { mergeRecreated } from '../../../storage/records/recreated-keys.ts';
 import { deltaBetween, type ValueDelta } from '../../../storage/records/value-delta.ts';
 import { storeMutation } from '../../crdt/mutations.ts';
 import { deletionOf } from '../../crdt/record-changes.ts';
@@ -91,7 +90,7 @@ export class Replicator {
     const { clock, stamps, self } = this.#context;
     const { placement, vectors } = keyspace;
     if (mutation.kind === 'merge') {
-      mergeRecreated(keyspace.store, slot, hash, key, mutation.record);
+      keyspace.store.merge(slot, hash, key, mutation.record);
       // A field map has a new dot. The second round of an overwrite has none.
       if (isFieldMapKey(key)) return withPrevious(mutation.record, vectors.wrote(slot, mutation.record.dot.stamp));
       vectors.repaired(slot);

@@ -13,7 +13,8 @@ import {
   PAST_DEADLINE,
   WRITTEN,
 } from '../../../storage/operations/outcome.ts';
-import { type StoredRecord, withReset } from '../../../storage/records/record.ts';
+import { withReset } from '../../../storage/records/counter-writes.ts';
+import type { StoredRecord } from '../../../storage/records/record.ts';
 import type { ValueDelta } from '../../../storage/records/value-delta.ts';
 import { isVersion, type KnownVersion, stampOf, storedVersionOf } from '../../../storage/records/versions.ts';
 import { fieldsMs } from '../../crdt/limits.ts';
@@ -313,7 +314,7 @@ export class WriteCoordinator {
           : sink.complete(reset),
     };
     if (totals.length === 0) return next.complete(outcome);
-    const reset = withReset(this.#context.actors, attempt.record, totals);
+    const reset = keyspace.store.decodable(withReset(this.#context.actors, attempt.record, totals));
     this.#write(keyspace, slot, key, { kind: 'merge', record: reset }, need, outcome, next);
   }
 

@@ -8,7 +8,6 @@ import type { Steps } from '../../../lib/steps.ts';
 import { PER_SLICE, PER_TASK } from '../../../lib/time-slices.ts';
 import { Reservation, type WorkingMemory } from '../../../lib/working-memory.ts';
 import { NO_RECORD } from '../../../storage/record-store.ts';
-import { mergeRecreated } from '../../../storage/records/recreated-keys.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { recordsUnder } from '../keyspace/slot-pages.ts';
@@ -383,7 +382,7 @@ export class Hints {
       return;
     }
     for (const { key, record } of recordsUnder(keyspace.fallbackStore, slot, [hash])) {
-      mergeRecreated(keyspace.store, slot, hash, key, record);
+      keyspace.store.merge(slot, hash, key, record);
       keyspace.vectors.repaired(slot);
       keyspace.fallbackStore.remove(slot, hash, key);
     }

@@ -3,7 +3,6 @@ import type { Peer } from '../../../cluster/peers/peer.ts';
 import { isFieldKey } from '../../../lib/field-key.ts';
 import { type MergeOutcome, NO_RECORD } from '../../../storage/record-store.ts';
 import type { StoredRecord } from '../../../storage/records/record.ts';
-import { mergeRecreated } from '../../../storage/records/recreated-keys.ts';
 import { stampOf, versionOf } from '../../../storage/records/versions.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { BatchMessages } from '../../wire/batch-messages.ts';
@@ -132,7 +131,7 @@ export function applyForReader(
   }
   const store = keyspace.storeOf(slot);
   if (!isFieldKey(key)) keyspace.earlierTotals.willMerge(store, slot, hash, key, record);
-  const outcome = mergeRecreated(store, slot, hash, key, record);
+  const outcome = store.merge(slot, hash, key, record);
   // A `SET` that loses may still reset increments.
   keyspace.vectors.merged(slot, record, outcome === 'stored' || (outcome === 'behind' && record.counter !== undefined));
   if (outcome === 'stored') context.heldVersions.add(record.counter?.base ?? record.dot, context.stamps.last);

@@ -3,7 +3,6 @@ import { MalformedMessageError } from '../../../lib/byte-reader.ts';
 import type { Disk, DiskEntry, DiskFailure } from '../../../lib/ports/disk.ts';
 import { DiskTable } from '../../../lib/ports/disk-tables.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
-import { mergeRecreated } from '../../../storage/records/recreated-keys.ts';
 import { stampOf } from '../../../storage/records/versions.ts';
 import type { Recovered } from '../../engine-storage.ts';
 import { RecordReader, RecordTable } from '../../record-table.ts';
@@ -132,7 +131,7 @@ export class Recovery {
       return this.#hints.keep(keyspace, slot, hash, record.dot.stamp, owners);
     }
     // This node became an owner of the slot, but stopped before it had moved the fallback record to its own records.
-    mergeRecreated(keyspace.store, slot, hash, key, record);
+    keyspace.store.merge(slot, hash, key, record);
     keyspace.vectors.repaired(slot);
     const merged = keyspace.store.records.read(keyspace.store.find(slot, hash, key));
     new RecordTable(this.#disk, DiskTable.record, db, this.#context.actors).recordStored(slot, key, merged);

@@ -1,0 +1,192 @@
+import * as fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { stampAt, wallMsOf } from '../../../src/cluster/clocks/hybrid-clock.ts';
+import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
+import { MalformedMessageError, readerOf } from '../../../src/lib/byte-reader.ts';
+import { ByteWriter } from '../../../src/lib/byte-writer.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
+import { NO_RECORD, RecordStore } from '../../../src/storage/record-store.ts';
+import { afterFlush } from '../../../src/storage/records/counter-writes.ts';
+import { recordOf, stateOf } from '../../../src/storage/records/generations.ts';
+import { mergeRecords } from '../../../src/storage/records/merge-records.ts';
+import { DELETED, NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
+import { isLong, SLOW } from '../../support/long.ts';
+import { someActors } from './records.ts';
+
+const RUNS = { numRuns: isLong ? 5_000 : 300 };
+const KEY = Buffer.from('k');
+const STEP_MS = 10;
+
+/** Three stores with one key, and a clock that advances with each write. */
+class Stores {
+  readonly actors = someActors();
+  readonly stores = [0, 1, 2].map(() => new RecordStore({ actors: this.actors, hashKey: [1, 2] }));
+  readonly at = [slotOf(KEY), this.stores[0]!.hashOf(KEY), KEY] as const;
+  readonly codec = new RecordCodec(this.actors);
+  nowMs = wallMsOf(0);
+
+  #stamp(): number {
+    this.nowMs += STEP_MS;
+    return stampAt(this.nowMs);
+  }
+
+  record(i: number): StoredRecord | undefined {
+    const ref = this.stores[i]!.find(...this.at);
+    return ref === NO_RECORD ? undefined : this.stores[i]!.records.read(ref);
+  }
+
+  /** Undefined for a missing key. */
+  get(i: number): number | undefined {
+    this.stores[i]!.expiry.sweep(this.nowMs, 1_000);
+    const value = this.record(i)?.value;
+    return value && Number(String(value));
+  }
+
+  incr(i: number): number {
+    const stamp = this.#stamp();
+    const reply = (this.get(i) ?? 0) + 1;
+    this.stores[i]!.addUnits(...this.at, 10n ** 17n, { actor: i, stamp }, this.nowMs);
+    expect(this.get(i)).toBe(reply);
+    // The hot path must leave what the definition derives.
+    const record = this.record(i)!;
+    expect(record).toEqual({ ...record, ...recordOf(this.actors, stateOf(this.actors, record)) });
+    return reply;
+  }
+
+  expire(i: number, ttlMs: number): void {
+    const stamp = this.#stamp();
+    if (this.get(i) !== undefined || this.stores[i]!.awaitsExpiry(KEY, this.nowMs))
+      this.stores[i]!.setExpiry(...this.at, this.nowMs + ttlMs, stamp, i);
+  }
+
+  set(i: number, value: string | undefined, ttlMs?: number): void {
+    const [bytes, stamp] = [value === undefined ? undefined : Buffer.from(value), this.#stamp()];
+    this.stores[i]!.putValue(...this.at, bytes, stamp, i, ttlMs === undefined ? NEVER : this.nowMs + ttlMs);
+  }
+
+  evict(i: number): void {
+    if (this.get(i) !== undefined) this.stores[i]!.setExpiry(...this.at, DELETED, this.#stamp(), i);
+  }
+
+  flush(i: number): void {
+    this.stores[i]!.flush(this.#stamp());
+  }
+
+  encode(i: number): Buffer {
+    const out = new ByteWriter();
+    this.codec.writeVersion(out, this.record(i)!);
+    return out.view();
+  }
+
+  merge(to: number, from: number): void {
+    this.stores[to]!.flush(this.stores[from]!.flushedUpTo);
+    const record = this.record(from);
+    if (record === undefined) return;
+    const bytes = Buffer.concat([this.encode(from), record.value ?? Buffer.of()]);
+    const [held, sent] = [this.record(to), afterFlush(this.actors, record, this.stores[to]!.flushedUpTo)];
+    this.stores[to]!.merge(...this.at, this.codec.readToEnd(readerOf(bytes)));
+    if (held && sent) expect(this.record(to)!.counter).toEqual(mergeRecords(this.actors, held, sent).counter);
+  }
+
+  /** @returns the value that all stores have after they have met. */
+  converge(): number | undefined {
+    for (let i = 0; i < 6; i++) this.merge((i + 1) % 3, i % 3);
+    expect(new Set(this.stores.map(store => String(store.digests.bySlot.of(slotOf(KEY))))).size).toBe(1);
+    expect([this.get(1), this.get(2)]).toEqual([this.get(0), this.get(0)]);
+    return this.get(0);
+  }
+}
+
+const stepsOf = <K extends string>(...kinds: K[]) =>
+  fc.array(fc.tuple(fc.constantFrom(...kinds), fc.nat(2), fc.nat(2)), { maxLength: 60, size: 'max' });
+
+test('a limiter that sends EXPIRE after a reply of 1 expires, beside DEL, evictions and flushes', SLOW, async () => {
+  const steps = stepsOf('incr', 'incr', 'incr', 'merge', 'merge', 'expire', 'del', 'evict', 'flush', 'set');
+  await fc.assert(
+    fc.property(steps, all => {
+      const stores = new Stores();
+      const owing: number[] = [];
+      for (const [kind, i, other] of all) {
+        if (kind === 'incr' && stores.incr(i) === 1) owing.push(i);
+        else if (kind === 'expire' && owing.length > 0) stores.expire(owing.shift()!, (1 + 5 * other) * STEP_MS);
+        else if (kind === 'merge') stores.merge(i, other);
+        else if (kind === 'del') stores.set(i, undefined);
+        else if (kind === 'set') stores.set(i, '5', (1 + 5 * other) * STEP_MS);
+        else if (kind === 'evict' || kind === 'flush') stores[kind](i);
+      }
+      for (const i of owing) stores.expire(i, STEP_MS);
+      stores.converge();
+      stores.nowMs += 1_000;
+      expect(stores.converge()).toBeUndefined();
+    }),
+    RUNS,
+  );
+});
+
+test('GETDEL on one node neither loses nor repeats an increment', SLOW, async () => {
+  await fc.assert(
+    fc.property(stepsOf('incr', 'incr', 'merge', 'merge', 'getdel'), all => {
+      const stores = new Stores();
+      let drained = 0;
+      for (const [kind, i, other] of all) {
+        if (kind === 'incr') stores.incr(i);
+        else if (kind === 'merge') stores.merge(i, other);
+        else {
+          drained += stores.get(0) ?? 0;
+          stores.set(0, undefined);
+        }
+      }
+      expect(drained + (stores.converge() ?? 0)).toBe(all.filter(([kind]) => kind === 'incr').length);
+    }),
+    RUNS,
+  );
+});
+
+test('no increment is lost on nodes that have missed an EXPIRE', SLOW, async () => {
+  await fc.assert(
+    fc.property(fc.boolean(), stepsOf('incr', 'incr', 'incr', 'merge'), (isSet, all) => {
+      const stores = new Stores();
+      if (isSet) stores.set(0, '1');
+      else stores.incr(0);
+      stores.expire(0, 8 * STEP_MS);
+      stores.converge();
+      stores.expire(0, 1_000_000);
+      for (const [kind, i, other] of all)
+        if (kind === 'incr') stores.incr(i);
+        else stores.merge(i, other);
+      expect(stores.converge()).toBe(1 + all.filter(([kind]) => kind === 'incr').length);
+    }),
+    RUNS,
+  );
+});
+
+test('a key that is deleted, set or expires again and again keeps few generations', SLOW, async () => {
+  await fc.assert(
+    fc.property(fc.array(fc.constantFrom('incr', 'del', 'set', 'expire', 'wait', 'evict'), { maxLength: 8 }), cycle => {
+      const stores = new Stores();
+      for (let round = 0; round < 12; round++)
+        for (const [at, kind] of cycle.entries()) {
+          const i = (round + at) % 3;
+          if (kind === 'wait') stores.nowMs += 1_000;
+          else if (kind === 'expire') stores.expire(i, 500);
+          else if (kind === 'incr' || kind === 'evict') stores[kind](i);
+          else stores.set(i, kind === 'set' ? '5' : undefined, kind === 'set' ? 500 : undefined);
+          stores.converge();
+        }
+      const record = stores.record(0);
+      if (record !== undefined) expect(stateOf(stores.actors, record).generations.length).toBeLessThanOrEqual(3);
+    }),
+    { numRuns: RUNS.numRuns / 4 },
+  );
+});
+
+test('a counter with lifetimes that ends early is malformed', () => {
+  const stores = new Stores();
+  stores.incr(0);
+  stores.expire(0, STEP_MS);
+  stores.incr(0);
+  expect(stores.record(0)!.counter!.lifetimes).toBeDefined();
+  const bytes = stores.encode(0);
+  for (let end = 0; end < bytes.length; end++)
+    expect(() => stores.codec.readToEnd(readerOf(bytes.subarray(0, end)))).toThrow(MalformedMessageError);
+});
