@@ -6,6 +6,7 @@ import type { SimulationReport } from './report.ts';
 import { Simulation } from './simulation.ts';
 import { smallNodesOf } from './small-nodes.ts';
 import { TransactionWorkload } from './transactions/transaction-workload.ts';
+import { LimiterWorkload } from './workloads/limiter-workload.ts';
 import { StringWorkload } from './workloads/string-workload.ts';
 import type { ReportedWorkload } from './workloads/workload.ts';
 import { hasRegions, nodesIn } from './world/regions.ts';
@@ -98,6 +99,7 @@ export function simulate(options: Partial<SimulationOptions> = {}): SimulationRe
 }
 
 function workloadOf(world: VirtualWorld, options: SimulationOptions): ReportedWorkload {
+  if (options.workload === 'limiters') return new LimiterWorkload(world);
   if (options.workload === 'transactions') return new TransactionWorkload(world);
   return options.workload === 'fields' ? new FieldWorkload(world, options) : new StringWorkload(world, options);
 }

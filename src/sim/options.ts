@@ -17,13 +17,14 @@ const NAMES = [
   'expiries',
   'flushes',
   'counters',
+  'limiters',
   'fields',
   'cache',
   'transactions',
 ] as const;
 /**
- * `fields` exercises hashes, sets and sorted sets, and `transactions` scripts, `MULTI` and `coordinator: first`. The
- * others exercise strings, `cache` with eviction.
+ * `fields` exercises hashes, sets and sorted sets, `transactions` scripts, `MULTI` and `coordinator: first`, and
+ * `limiters` counters with TTLs. The others exercise strings, `cache` with eviction.
  */
 export const WORKLOADS: readonly WorkloadName[] = NAMES;
 export type WorkloadName = (typeof NAMES)[number];

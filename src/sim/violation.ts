@@ -7,6 +7,7 @@
  * - `lost-write`: the converged state is older than an acknowledged write, although a node that held it survived.
  * - `invented-value`: a client read a value that no client wrote to that key.
  * - `wrong-sum`: a counter lacks an acknowledged increment, or has one twice.
+ * - `lost-ttl`: a counter never expires, although each of its generations began with a TTL.
  * - `not-linearizable`: between faults, no order of a slot's writes explains their replies.
  * - `dot-reused`: one dot identifies two values (invariant 1).
  * - `two-coordinators`: two actors timestamped one write.
@@ -37,6 +38,7 @@ export type ViolationKind =
   | 'lost-write'
   | 'invented-value'
   | 'wrong-sum'
+  | 'lost-ttl'
   | 'not-linearizable'
   | 'dot-reused'
   | 'two-coordinators'

@@ -1,10 +1,13 @@
 // @module-tag slow
-import { describe, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { WriteCoordinator } from '../../src/keyspaces/leaderless/coordinator/write-coordinator.ts';
 import { ForwardMessages } from '../../src/keyspaces/wire/forward-messages.ts';
 import { DEFAULT_RATES, NO_FAULTS } from '../../src/sim/index.ts';
 import { plant } from '../support/plant.ts';
+import { plantOneExpiry } from '../support/planted-generations.ts';
 import { expectCaught } from './planting.ts';
+import { seedRange } from './seed-range.ts';
+import { expectSound } from './seeds.ts';
 
 const COUNTERS = { keyspaces: [1], workload: 'counters' } as const;
 
@@ -39,5 +42,29 @@ describe('the simulator catches within 50 seeds, in counters,', () => {
     });
     const faults = { ...NO_FAULTS, duplication: 5 * DEFAULT_RATES.duplication };
     expectCaught('wrong-sum', { ...COUNTERS, faults });
+  });
+});
+
+describe('counters with TTLs', () => {
+  const LIMITERS = { workload: 'limiters', keyspaces: [0, 1, 2], clients: 9, durationMs: 12_000 } as const;
+  const PARTITIONS = { ...LIMITERS, faults: { ...NO_FAULTS, partition: 30 } };
+
+  for (const seed of seedRange(100, 2))
+    test(`keep their TTLs and increments under all faults: seed ${seed}`, () => {
+      expectSound(seed, { ...LIMITERS, durationMs: 20_000 });
+    });
+
+  test('keep them in partitions', () => {
+    expect(expectSound(1, PARTITIONS).writesFoundAgain).toBeGreaterThan(10);
+  });
+
+  test('the simulator catches a surviving increment that loses its TTL', () => {
+    plantOneExpiry();
+    expectCaught('lost-ttl', { ...PARTITIONS, keyspaces: [2] }, ['wrong-sum', 'healed']);
+  });
+
+  test('the simulator catches an increment that erases a counter after a missed PERSIST', () => {
+    plantOneExpiry();
+    expectCaught('wrong-sum', { ...PARTITIONS, keyspaces: [0] }, ['lost-ttl']);
   });
 });

@@ -21,7 +21,9 @@ const CLASSES_OF = {
   flushes: ['flushed'],
   counters: ['counted', 'counted', 'counted', 'deleted'],
   cache: ['kept', 'deleted', 'kept', 'expiring'],
-} as const satisfies Readonly<Record<Exclude<WorkloadName, 'fields' | 'transactions'>, readonly KeyClass[]>>;
+} as const satisfies Readonly<
+  Record<Exclude<WorkloadName, 'fields' | 'limiters' | 'transactions'>, readonly KeyClass[]>
+>;
 
 /** The share of each command, in percent. */
 type Mix = readonly (readonly [OperationCommand, number])[];
@@ -88,7 +90,10 @@ export interface StringRequest {
 
 /** The names of the keys in every keyspace. A third of them share three hash tags. */
 export function keyNames(count: number, workload: WorkloadName): readonly string[] {
-  assert(workload !== 'fields' && workload !== 'transactions', `The workload ${workload} has its own keys`);
+  assert(
+    workload !== 'fields' && workload !== 'limiters' && workload !== 'transactions',
+    `The workload ${workload} has its own keys`,
+  );
   const classes = CLASSES_OF[workload];
   return Array.from({ length: count }, (_, i) => {
     const name = `${classes[i % classes.length]}:${i}`;
