@@ -97,7 +97,8 @@ export class Runs {
   }
 }
 
-function hasShortReply(operation: KeyOperation): boolean {
+/** Whether the reply is known to be about as short as the request. */
+export function hasShortReply(operation: KeyOperation): boolean {
   if (operation.kind === 'write') return operation.mutation.kind === 'add' || operation.mutation.returnBefore !== true;
   const call = operation.kind === 'transaction' ? operation.call : undefined;
   return call !== undefined && (call.command?.mayGrow === true || namesDeletedBy(call) !== undefined);

@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { SLOW } from '../support/long.ts';
+import { peakResidentMibOf } from '../support/resident-memory.ts';
 import { until } from '../support/until.ts';
 import { SMALL_NODE, TestCluster } from './test-cluster.ts';
 
@@ -12,4 +13,14 @@ it('Small nodes replicate a burst in a mirror keyspace while a client keeps writ
   const hasArrived = async () => (await writer.incr('ticks')) > 0 && (await reader.get('done')) === 'yes';
   await until('the burst has arrived', hasArrived, undefined, 0);
   expect(await reader.strlen('k199')).toBe(20_000);
+});
+
+it('A small node stays within its memory while many clients read one large hash', SLOW, async () => {
+  const cluster = await TestCluster.start(3, SMALL_NODE);
+  onTestFinished(() => cluster.stop());
+  const clients = Array.from({ length: 150 }, () => cluster.client(0, 1));
+  for (const [i, client] of clients.entries()) await client.hset('h', `f${i}`, 'v'.repeat(25_000));
+  const counts = await Promise.all(clients.map(async client => (await client.hvalsBuffer('h')).length));
+  expect(new Set(counts)).toEqual(new Set([clients.length]));
+  expect(peakResidentMibOf(cluster.nodes[0]!.pid)).toBeLessThan(512);
 });

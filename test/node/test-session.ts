@@ -18,11 +18,11 @@ import type { ClientSocket } from '../../src/node/sessions/client-connection.ts'
 import { ClientCounters } from '../../src/node/sessions/client-counters.ts';
 import { ClientPause } from '../../src/node/sessions/client-pause.ts';
 import { CommandLatencies } from '../../src/node/sessions/command-latencies.ts';
-import { SharedBudget } from '../../src/node/sessions/operation-window.ts';
 import { ReplyMemory } from '../../src/node/sessions/reply-memory.ts';
 import { RequestMemory } from '../../src/node/sessions/request-memory.ts';
 import { Session } from '../../src/node/sessions/session.ts';
 import type { SessionEnvironment } from '../../src/node/sessions/session-environment.ts';
+import { SharedBudget } from '../../src/node/sessions/shared-budget.ts';
 import { SlowLog } from '../../src/node/sessions/slow-log.ts';
 import { BlockPool } from '../../src/protocol/resp/block-pool.ts';
 import type { Outcome, OutcomeSink } from '../../src/storage/operations/outcome.ts';

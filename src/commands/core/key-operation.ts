@@ -21,6 +21,8 @@ interface OperationBase {
   readonly witnesses?: readonly ActorIndex[] | undefined;
   /** The Unix time after which a write must get no timestamp. */
   readonly deadlineMs?: number | undefined;
+  /** A write or transaction with a longer reply has no effect. A read has `maxValueBytes` instead. */
+  readonly maxReplyBytes?: number | undefined;
   /** Set if a tentative read of the key was not confirmed: when that began, in monotonic milliseconds. */
   readonly unconfirmedSinceMs?: number | undefined;
 }

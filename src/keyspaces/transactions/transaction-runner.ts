@@ -1,7 +1,7 @@
 import { errorInKeys } from '../../commands/core/command-table.ts';
 import type { ReplicaContext } from '../../commands/core/context.ts';
 import { needsStrong } from '../../commands/core/errors.ts';
-import type { Call, KeyCopy, Transaction } from '../../commands/core/key-operation.ts';
+import { ANY_LENGTH, type Call, type KeyCopy, type Transaction } from '../../commands/core/key-operation.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { SLICE_SIZE } from '../../commands/core/time-slicing.ts';
 import { CommandEvents } from '../../commands/execution/command-events.ts';
@@ -17,8 +17,10 @@ import { errorIn } from '../../protocol/resp/encoded-reply.ts';
 import { DECLINED } from '../../scripting/direct/direct-handler.ts';
 import { Execution } from '../../scripting/scripts/execution.ts';
 import { Scripts } from '../../scripting/scripts/scripts.ts';
+import { exceedsReplyLimit } from '../../storage/operations/outcome.ts';
 import type { ValueType } from '../../storage/records/value-type.ts';
 import type { ChangeListener, ElementChange } from '../../types/dataset/changes.ts';
+import { LimitError } from '../../types/dataset/command-memory.ts';
 import { CallerPermissions } from '../caller-permissions.ts';
 import { type CollectionCache, MAX_STORED_BYTES } from '../crdt/collection-cache.ts';
 import { typeOfName } from '../crdt/field-names.ts';
@@ -57,6 +59,8 @@ export interface Run {
   misses: number;
   /** Why it was aborted. */
   error: string | undefined;
+  /** The length of its reply, or an estimate, if it was aborted for that. */
+  refusedReplyBytes: number | undefined;
 }
 
 /** The run in progress. */
@@ -69,6 +73,7 @@ interface OpenRun extends Run {
   /** The edits of each copy, by `keyName`. */
   copied: ReadonlyMap<string, KeyEdits> | undefined;
   readonly census: Census | undefined;
+  readonly maxReplyBytes: number;
   /** The cache's size and work at the start, without what the run has dropped from it. */
   startBytes: number;
   readonly startNs: number;
@@ -150,7 +155,7 @@ export class TransactionRunner implements ChangeListener {
   }
 
   /** @param load puts a key into the cache. The caller must release each of the run's keys. */
-  run(transaction: Transaction, wallMs: number, load: OpenRun['load']): Run {
+  run(transaction: Transaction, wallMs: number, load: OpenRun['load'], maxReplyBytes: number): Run {
     const { commands, protocol, isMulti, keys, caller, copies, census } = transaction;
     const { executor, dataset, reply } = this.cache;
     const run: OpenRun = {
@@ -160,11 +165,13 @@ export class TransactionRunner implements ChangeListener {
       hits: 0,
       misses: 0,
       error: undefined,
+      refusedReplyBytes: undefined,
       laterKeys: undefined,
       declared: keys[0],
       load,
       copied: undefined,
       census,
+      maxReplyBytes,
       startBytes: dataset.bytes,
       startNs: dataset.work.totalNs,
       loadedBytes: 0,
@@ -179,6 +186,7 @@ export class TransactionRunner implements ChangeListener {
       if (copies !== undefined) this.#restore(copies);
       if (isMulti) reply.array(commands.length);
       for (const args of commands) if (run.error === undefined) this.#runToEnd(args);
+      if (reply.byteLength > maxReplyBytes) this.#refuseReply(reply.byteLength);
       if (run.error === undefined) run.reply = copies ? this.#takeWithFollowUps() : reply.takeCopy();
       if (this.#execution.stepsLeft <= 0) run.error ??= TOO_MANY_STEPS;
       // Such a command may have reported edits that the executor has discarded.
@@ -264,7 +272,7 @@ export class TransactionRunner implements ChangeListener {
     if (!command?.acceptsArgumentCount(args.length)) return reply.error('ERR this node does not know the command');
     const error = this.#prepare(command, args);
     if (error !== undefined) return reply.error(error);
-    this.#start(command, args);
+    this.#start(command, args, command.isWrite || command.isOnScripts ? ANY_LENGTH : this.#run!.maxReplyBytes);
     while (this.#execution.isPaused || executor.isRunning) {
       if (command.isOnFields && executor.slices >= MAX_SLICES) this.#abort(TOO_MANY_ELEMENTS);
       if (this.#exceedsLimits()) return this.#abandon();
@@ -274,12 +282,14 @@ export class TransactionRunner implements ChangeListener {
     }
   }
 
-  #start(command: RegisteredCommand, args: readonly Buffer[]): void {
+  /** @param maxReplyBytes stops the command early, so that a run with too long a reply costs little. */
+  #start(command: RegisteredCommand, args: readonly Buffer[], maxReplyBytes = ANY_LENGTH): void {
     const { executor } = this.cache;
     this.#command = command;
     this.#context.args = args;
     this.#context.reply = executor.keys.reply;
     executor.memory.begin(this.#host.workingMemory.limits, this.#heldBytes);
+    if (maxReplyBytes < ANY_LENGTH) executor.memory.restrict(REPLY_COPIES * maxReplyBytes, this.#stopReply);
     // Scripts limit their own replies.
     executor.countsReply = !command.isOnScripts;
     executor.keys.events?.begin(command.event, []);
@@ -296,6 +306,18 @@ export class TransactionRunner implements ChangeListener {
     this.#run!.error ??= error;
     return error;
   }
+
+  #refuseReply(bytes: number): string {
+    if (this.#run!.error === undefined) this.#run!.refusedReplyBytes = bytes;
+    return this.#abort(exceedsReplyLimit(bytes).error);
+  }
+
+  /** The whole reply may be as long as the keys. */
+  readonly #stopReply = (): LimitError => {
+    const { keys, maxReplyBytes } = this.#run!;
+    const bytes = keys.reduce((sum, { state }) => sum + this.cache.executor.keys.bytesOf(state.key), 0);
+    return new LimitError(this.#refuseReply(maxReplyBytes + 1 + bytes));
+  };
 
   #abandon(): void {
     this.#execution.abandon();

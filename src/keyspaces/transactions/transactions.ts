@@ -1,6 +1,12 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import { type Stamp, stampAt, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
-import type { Call, SlotTransaction, Transaction, WriteOperation } from '../../commands/core/key-operation.ts';
+import {
+  ANY_LENGTH,
+  type Call,
+  type SlotTransaction,
+  type Transaction,
+  type WriteOperation,
+} from '../../commands/core/key-operation.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import type { CensusQuery } from '../../commands/pubsub/census.ts';
 import { LEADERLESS_BYTE_COPIES } from '../../lib/copy-factors.ts';
@@ -10,7 +16,7 @@ import { memoryErrorOf } from '../../protocol/resp/request-cost.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
 import { TOO_MANY_COUNTER_ACTORS } from '../../storage/operations/increment.ts';
 import { asOf, conditionHolds, isCommutative, refusalOf, resolveExpiry } from '../../storage/operations/mutation.ts';
-import type { Outcome, OutcomeSink } from '../../storage/operations/outcome.ts';
+import { exceedsReplyLimit, type Outcome, type OutcomeSink } from '../../storage/operations/outcome.ts';
 import { StoredValue } from '../../storage/operations/stored-value.ts';
 import { NO_RECORD } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
@@ -103,8 +109,8 @@ export class Transactions {
    *
    * @returns undefined if the key does not exist.
    */
-  read(transaction: SlotTransaction): Outcome | undefined {
-    const run = this.#run(transaction, this.#host.clock.wallMs());
+  read(transaction: SlotTransaction, maxReplyBytes?: number): Outcome | undefined {
+    const run = this.#run(transaction, this.#host.clock.wallMs(), maxReplyBytes);
     this.#release(run, false);
     return run.hits === 0 ? undefined : outcomeOf(run, transaction.key);
   }
@@ -123,7 +129,7 @@ export class Transactions {
   #transact(transaction: SlotTransaction, rules: Rules, wallMs: number): Effect {
     const { stamps } = this.#host;
     const lastStamp = Math.max(stamps.last, stampAt(collectionTime(wallMs, stamps)) - 1);
-    const run = this.#run(transaction, wallMs);
+    const run = this.#run(transaction, wallMs, transaction.maxReplyBytes);
     this.#host.countReads(run.hits, run.misses);
     const changes = this.#changesOf(transaction, run, lastStamp, rules);
     const effect = this.#effectOf(transaction, run, changes);
@@ -136,7 +142,7 @@ export class Transactions {
 
   /** A handler on the client's node has reduced the command to a mutation of one key, which needs no copy of it. */
   #mutate(operation: WriteOperation, rules: Rules, wallMs: number): Effect {
-    const { slot, key, mutation } = operation;
+    const { slot, key, mutation, maxReplyBytes = ANY_LENGTH } = operation;
     const { collections, policy } = this.#replica;
     const nowMs = collectionTime(wallMs, this.#host.stamps);
     const hasFields = collections.has(slot, key);
@@ -144,6 +150,7 @@ export class Transactions {
     const refusal =
       refusalOf(mutation, before) ?? (this.#lacksTotal(slot, operation) ? TOO_MANY_COUNTER_ACTORS : undefined);
     if (refusal !== undefined) return plainEffect(refusal);
+    if (before !== undefined && before.length > maxReplyBytes) return plainEffect(exceedsReplyLimit(before.length));
     const applied = conditionHolds(mutation, before);
     const copy = before && DetachedValue.copyOf(before, mutation.returnBefore === true);
     const outcome = { status: 'written', applied, before: copy } as const;
@@ -194,16 +201,16 @@ export class Transactions {
     return this.#runner;
   }
 
-  #run(transaction: Transaction & Pick<SlotTransaction, 'call'>, wallMs: number): Run {
+  #run(transaction: Transaction & Pick<SlotTransaction, 'call'>, wallMs: number, maxReplyBytes = ANY_LENGTH): Run {
     const { store, collections } = this.#replica;
     const nowMs = collectionTime(wallMs, this.#host.stamps);
     const load = (key: Buffer): AccessedKey =>
       new AccessedKey(store, collections, collections.stateOf(key, nowMs), wallMs);
     if (transaction.call === undefined)
-      return this.pacer.charging(() => this.#runnerNow().run(transaction, wallMs, load));
+      return this.pacer.charging(() => this.#runnerNow().run(transaction, wallMs, load, maxReplyBytes));
     // A single command runs by the clock that expires its key. That of collections may be ahead.
     const isString = nowMs > wallMs && this.#findString(transaction.keys[0]!, wallMs) !== undefined;
-    return this.#runnerNow().run(transaction, isString ? wallMs : nowMs, load);
+    return this.#runnerNow().run(transaction, isString ? wallMs : nowMs, load, maxReplyBytes);
   }
 
   /** Releases the run's keys. If the changes exceed a limit, it sets the run's error and returns none. */
@@ -260,7 +267,8 @@ export class Transactions {
 }
 
 /** @param first the key that the transaction's session is about. */
-function outcomeOf({ reply, error, keys }: Run, first?: Uint8Array): Outcome {
+function outcomeOf({ reply, error, refusedReplyBytes, keys }: Run, first?: Uint8Array): Outcome {
+  if (refusedReplyBytes !== undefined) return exceedsReplyLimit(refusedReplyBytes);
   if (error !== undefined) return { status: 'refused', error };
   const otherKeys = [];
   let expiryAtMs = NEVER;

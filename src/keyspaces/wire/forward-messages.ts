@@ -13,7 +13,7 @@ import { parseUnits } from '../../protocol/redis/decimals.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { bytesOf, DetachedValue } from '../../storage/operations/detached-value.ts';
 import type { ExpireCondition, Mutation } from '../../storage/operations/mutation.ts';
-import type { LiveValue, Outcome } from '../../storage/operations/outcome.ts';
+import { exceedsReplyLimit, type LiveValue, type Outcome } from '../../storage/operations/outcome.ts';
 import { MAX_NUMBER_BYTES } from '../../storage/records/counter-crdt.ts';
 import { NO_ENTRIES, type SlotVector } from '../../storage/records/slot-vector.ts';
 import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
@@ -87,6 +87,8 @@ const TRANSACTION = 6;
 const DEADLINE = 7;
 /** Precedes the sender's clock, `afterStamp` or 0, and the number of operations (u8). Each begins with a vector. */
 const RUN = 8;
+/** In a run, precedes an operation's `maxReplyBytes` (u32) and its deadline or code. */
+const REPLY_LIMIT = 9;
 
 /** The flags of a transaction. Only release 0.8.0 sends a version for each key. */
 const [IS_WRITE, IS_MULTI, NEEDS_FIRST_OWNER, HAS_CALLER, HAS_VERSIONS, HAS_COPIES, HAS_CENSUS] = [
@@ -106,6 +108,8 @@ const [RETURN_BEFORE, ADMITTED, ABSOLUTE] = [1, 2, 4];
 const OUTCOMES = ['read', 'written', 'unavailable', 'refused', 'declined', 'moved', 'replied', 'transacted'] as const;
 /** Precedes the number of outcomes (u8) in the reply to a `RUN`. Each begins with a vector. */
 const OUTCOMES_OF_RUN = OUTCOMES.length;
+/** Precedes the length of a reply that exceeds the `REPLY_LIMIT`. */
+const TOO_LONG = OUTCOMES_OF_RUN + 1;
 
 /**
  * Encodes and decodes forwarded operations and their outcomes. Decoders start after the type byte. The value of the last
@@ -164,6 +168,10 @@ export class ForwardMessages {
       out.u8(READ);
       return void out.u32(operation.maxValueBytes);
     }
+    if (isInRun && operation.maxReplyBytes !== undefined) {
+      out.u8(REPLY_LIMIT);
+      out.u32(operation.maxReplyBytes);
+    }
     if (operation.deadlineMs !== undefined) {
       out.u8(DEADLINE);
       out.f64(operation.deadlineMs);
@@ -217,11 +225,11 @@ export class ForwardMessages {
     code: number,
     isLast: boolean,
   ): KeyOperation {
-    if (code === DEADLINE) {
-      const deadlineMs = input.f64();
+    if (code === REPLY_LIMIT || code === DEADLINE) {
+      const limit = code === DEADLINE ? { deadlineMs: input.f64() } : { maxReplyBytes: input.u32() };
       const next = input.u8();
-      if (next === DEADLINE) throw new MalformedMessageError('Cannot read an operation: it has two deadlines');
-      return { ...this.#readOperation(input, db, key, need, vector, next, isLast), deadlineMs };
+      if (next >= code) throw new MalformedMessageError('Cannot read an operation: its limits are out of order');
+      return { ...this.#readOperation(input, db, key, need, vector, next, isLast), ...limit };
     }
     const slot = slotOf(key);
     const session = vector.length === 0 ? undefined : vector;
@@ -275,6 +283,10 @@ export class ForwardMessages {
    */
   #writeOutcome(outcome: Outcome | Declined, maxValueBytes: number, seenOfKeys?: SlotVector): Uint8Array | undefined {
     const out = this.#out;
+    if (outcome.status === 'refused' && outcome.replyBytes !== undefined) {
+      out.u8(TOO_LONG);
+      return void out.natural(outcome.replyBytes);
+    }
     const otherKeys = outcome.status === 'replied' && seenOfKeys !== undefined ? outcome.otherKeys : undefined;
     out.u8(OUTCOMES.indexOf(otherKeys === undefined ? outcome.status : 'transacted'));
     if (otherKeys !== undefined) out.u32(otherKeys.length);
@@ -318,6 +330,7 @@ export class ForwardMessages {
   }
 
   #readOutcome(input: ByteReader, code: number, seen: SlotVector, isLast: boolean): Outcome | Declined {
+    if (code === TOO_LONG) return exceedsReplyLimit(readNatural(input, 'a length'));
     const status = OUTCOMES[code];
     switch (status) {
       case 'read':

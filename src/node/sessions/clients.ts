@@ -19,11 +19,11 @@ import { ClientPause } from './client-pause.ts';
 import { ClientRates } from './client-rates.ts';
 import { CommandLatencies } from './command-latencies.ts';
 import { type CpuSeconds, HotKeys } from './hot-keys.ts';
-import { SharedBudget } from './operation-window.ts';
 import { ReplyMemory } from './reply-memory.ts';
 import { RequestMemory } from './request-memory.ts';
 import type { Session } from './session.ts';
 import type { SessionEnvironment } from './session-environment.ts';
+import { SharedBudget } from './shared-budget.ts';
 import { SlowLog } from './slow-log.ts';
 
 /** The clients of this node: their sessions, statistics, `CLIENT PAUSE`, `MONITOR` and client-side caching. */
@@ -40,6 +40,7 @@ export class Clients {
   readonly workingMemory: WorkingMemory;
   readonly requestMemory: RequestMemory;
   readonly replyMemory: ReplyMemory;
+  readonly budget = new SharedBudget();
   readonly hotKeys: HotKeys;
   readonly failures: CommandFailures;
   readonly monitors: Monitors;
@@ -96,6 +97,7 @@ export class Clients {
   tick(nowMs: number): void {
     this.requestMemory.tick(nowMs);
     this.replyMemory.tick(nowMs);
+    this.budget.wakeNext();
     this.rates.tick(nowMs);
     this.latencies.tick();
     this.slowLog.copyArguments();
@@ -140,7 +142,6 @@ export function makeEnvironment(node: SessionHost, clock: Clock, options: NodeOp
     pubsub: node.pubsub,
     member: node.member,
     keyspaceEvents: node.keyspaceEvents,
-    budget: new SharedBudget(),
     pool: new BlockPool(OUTPUT_BLOCKS),
     sidePool: new BlockPool(SIDE_BLOCKS, SIDE_BLOCK_BYTES),
     initial: { db: options.defaultKeyspace, user: node.users.default },

@@ -1,41 +1,22 @@
 import type { KeyspaceSelection } from '../../commands/core/connection.ts';
 import type { KeyOperation } from '../../commands/core/key-operation.ts';
-import { argumentCountOf, isWrite } from '../../commands/core/key-operation.ts';
+import { ANY_LENGTH, argumentCountOf, isWrite } from '../../commands/core/key-operation.ts';
 import { namesFields } from '../../keyspaces/crdt/named-fields.ts';
 import type { KeyedDatabase } from '../../keyspaces/database.ts';
 import type { KeyspaceEvents } from '../../keyspaces/keyspace-events.ts';
-import { Runs } from '../../keyspaces/runs.ts';
+import { hasShortReply, Runs } from '../../keyspaces/runs.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import { isCollection, type Outcome, type OutcomeSink } from '../../storage/operations/outcome.ts';
-import { AdmittedValues } from './admitted-values.ts';
+import { OPERATION_COST, type SharedBudget, type Waiter } from './shared-budget.ts';
 
-// Costs are in bytes. The work for an operation or a field is counted as the bytes that take about as long to replicate.
-const NODE_BUDGET = 16 << 20;
-/** One connection gets at most this fraction of the budget. */
-const MIN_SHARES = 2;
-export const OPERATION_COST = 4 << 10;
 /** An argument of a collection command: a field is a record. */
 const ARGUMENT_COST = 8 << 10;
 /** A field of a collection that a command may read as a whole. */
 const SCANNED_FIELD_COST = 256;
 /** The expected length of a reply shrinks by this factor with each shorter one. */
 const REPLY_DECAY = 63 / 64;
-
-/** What the windows of a node share. */
-export class SharedBudget {
-  /** The connections that have operations in flight. */
-  connections = 0;
-  /** The cost of all operations in flight. */
-  cost = 0;
-  readonly admitted = new AdmittedValues();
-
-  /** Whether a connection may add to its operations in flight, which have this cost. */
-  admits(own: number): boolean {
-    return own === 0 || (this.cost < NODE_BUDGET && own < NODE_BUDGET / Math.max(MIN_SHARES, this.connections));
-  }
-}
 
 export interface WindowHost {
   readonly budget: SharedBudget;
@@ -50,19 +31,21 @@ export interface WindowHost {
  * have operations in flight, and each may always have one. So a burst waits in its clients' sockets, and the queues
  * between nodes stay short for everyone else. The bytes of arguments have their own limit, `RequestMemory`.
  *
- * The length of a reply is unknown in advance. A read that is not alone in the window therefore accepts only a value as
- * long as the connection's recent ones. If the value is longer, the read is repeated once the window has room for it.
+ * The length of a reply is unknown in advance, so an operation accepts only one of a certain length. If the reply is
+ * longer, the operation has no effect, and is repeated when the budget has room for it.
  */
 export class OperationWindow {
   readonly runs = new Runs();
   readonly #host: WindowHost;
   readonly #connection: Pick<KeyspaceSelection, 'deadlineMs'>;
+  readonly #client: Waiter;
   readonly #queued = new Fifo<WindowedOperation>();
   #cost = 0;
   #expectedReplyBytes = OPERATION_COST;
   #isStarting = false;
 
-  constructor(host: WindowHost, connection: Pick<KeyspaceSelection, 'deadlineMs'>) {
+  constructor(host: WindowHost, connection: Pick<KeyspaceSelection, 'deadlineMs'>, client: Waiter) {
+    this.#client = client;
     this.#host = host;
     this.#connection = connection;
   }
@@ -83,22 +66,21 @@ export class OperationWindow {
 
   #start(windowed: WindowedOperation): void {
     const { database, state, knownBytes } = windowed;
-    let { operation } = windowed;
-    const replyBytes = knownBytes ?? this.#expectedReplyBytes;
-    const isAlone = this.#cost === 0;
-    if (operation.kind === 'read' && !isAlone && knownBytes === undefined && operation.maxValueBytes > replyBytes) {
-      operation = { ...operation, maxValueBytes: replyBytes };
-      windowed.limitBytes = replyBytes;
-    }
-    windowed.cost = costOf(database, operation, replyBytes);
+    const { budget } = this.#host;
+    const expectedBytes = this.#expectedReplyBytes;
+    const limitBytes = this.#cost > 0 ? expectedBytes : budget.limitOfSoleReply(expectedBytes);
+    const operation = knownBytes === 0 ? withReplyLimit(windowed.operation, limitBytes) : windowed.operation;
+    windowed.limitBytes = operation === windowed.operation ? ANY_LENGTH : limitBytes;
+    windowed.cost = costOf(database, operation, knownBytes || Math.min(expectedBytes, limitBytes));
     this.reserve(windowed.cost);
-    if (operation.kind === 'write') this.#host.budget.admitted.started(operation.db, operation.mutation);
+    if (operation.kind === 'write') budget.admitted.started(operation.db, operation.mutation);
     const { member, keyspaceEvents, clock } = this.#host;
     const reason = member.unavailableReason;
     try {
       if (reason !== undefined) windowed.complete({ status: 'unavailable', reason });
       else database.run(operation, keyspaceEvents.publishingAfterWrite(operation, windowed, clock), state, this.runs);
     } catch (error) {
+      if (windowed.cost > 0) budget.endRepeat(knownBytes, this.#client);
       this.#release(windowed);
       throw error;
     }
@@ -106,19 +88,21 @@ export class OperationWindow {
 
   completed(windowed: WindowedOperation, outcome: Outcome): void {
     this.#release(windowed);
-    const { operation, limitBytes, sink } = windowed;
+    const { operation, limitBytes, knownBytes, sink } = windowed;
     const bytes = replyBytesOf(operation, outcome);
-    // A quarter more, so that values of similar lengths need no second read.
-    this.#expectedReplyBytes = Math.floor(
-      Math.max(OPERATION_COST, 1.25 * bytes, REPLY_DECAY * this.#expectedReplyBytes),
-    );
-    if (operation.kind === 'read' && bytes > (limitBytes ?? bytes) && bytes <= operation.maxValueBytes) {
+    // A quarter more, so that values of similar lengths need no second read. A refusal may have only an estimate.
+    if (outcome.status !== 'refused')
+      this.#expectedReplyBytes = Math.floor(
+        Math.max(OPERATION_COST, 1.25 * bytes, REPLY_DECAY * this.#expectedReplyBytes),
+      );
+    const isWithheld = operation.kind === 'read' ? bytes <= operation.maxValueBytes : outcome.status === 'refused';
+    if (bytes > limitBytes && isWithheld) {
       windowed.knownBytes = bytes;
-      windowed.limitBytes = undefined;
       this.#queued.put(windowed);
     } else {
       sink.complete(outcome);
     }
+    if (knownBytes > 0) this.#host.budget.endRepeat(knownBytes, this.#client);
     this.startQueued();
   }
 
@@ -144,7 +128,9 @@ export class OperationWindow {
   startQueued(): void {
     if (this.#queued.isEmpty || this.#isStarting) return;
     this.#isStarting = true;
-    for (let next = this.#queued.peek(); next && this.#host.budget.admits(this.#cost); next = this.#queued.peek()) {
+    const { budget } = this.#host;
+    for (let next = this.#queued.peek(); next && budget.admits(this.#cost); next = this.#queued.peek()) {
+      if (next.knownBytes > 0 && !budget.tryRepeat(next.knownBytes, this.#client)) break;
       this.#queued.drop();
       this.#start(next);
     }
@@ -159,9 +145,10 @@ class WindowedOperation implements OutcomeSink {
   readonly state: SessionState | undefined;
   /** 0 unless it is in flight. */
   cost = 0;
-  /** For a read: the longest value that this attempt accepts, and the length that the first attempt has found. */
-  limitBytes: number | undefined;
-  knownBytes: number | undefined;
+  /** The longest reply that this attempt accepts. */
+  limitBytes = ANY_LENGTH;
+  /** The length of the reply, if the first attempt has found it too long. */
+  knownBytes = 0;
   readonly #window: OperationWindow;
 
   constructor(
@@ -183,6 +170,13 @@ class WindowedOperation implements OutcomeSink {
   }
 }
 
+/** @returns the same operation if its reply cannot be longer. */
+function withReplyLimit(operation: KeyOperation, bytes: number): KeyOperation {
+  if (operation.kind === 'read')
+    return operation.maxValueBytes > bytes ? { ...operation, maxValueBytes: bytes } : operation;
+  return bytes === ANY_LENGTH || hasShortReply(operation) ? operation : { ...operation, maxReplyBytes: bytes };
+}
+
 function costOf({ collections }: KeyedDatabase, operation: KeyOperation, replyBytes: number): number {
   if (operation.kind === 'read') return Math.max(OPERATION_COST, Math.min(operation.maxValueBytes, replyBytes));
   if (operation.kind === 'write') return operation.mutation.returnBefore ? replyBytes : OPERATION_COST;
@@ -194,6 +188,7 @@ function costOf({ collections }: KeyedDatabase, operation: KeyOperation, replyBy
 /** The length of the value or reply that the operation has asked for. */
 function replyBytesOf(operation: KeyOperation, outcome: Outcome): number {
   if (outcome.status === 'replied') return outcome.reply.length;
+  if (outcome.status === 'refused') return outcome.replyBytes ?? 0;
   if (outcome.status === 'written' && operation.kind === 'write' && operation.mutation.returnBefore)
     return outcome.before?.length ?? 0;
   if (outcome.status !== 'read' || operation.kind !== 'read' || isCollection(outcome.found)) return 0;

@@ -4,9 +4,10 @@ import type { ReplicaCount } from '../../lib/replica-count.ts';
 import { isErrorReply, writeReply } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { ClientCounters } from './client-counters.ts';
-import { OPERATION_COST, type OperationWindow } from './operation-window.ts';
+import type { OperationWindow } from './operation-window.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
 import type { SelectedKeyspace } from './selected-keyspace.ts';
+import { OPERATION_COST, type SharedBudget } from './shared-budget.ts';
 import type { SlotCounts } from './slot-counts.ts';
 
 /** The parts of a connection that its runs use. */
@@ -14,6 +15,7 @@ export interface ReadRunHost {
   readonly selected: SelectedKeyspace;
   readonly replies: ReplyQueue;
   readonly window: OperationWindow;
+  readonly budget: SharedBudget;
   readonly inFlight: SlotCounts;
   readonly counters: ClientCounters;
   /** Runs a read as an ordinary operation, which fills the reply. */
@@ -45,7 +47,9 @@ export class ReadRuns {
   /** Takes a command on a collection, unless it fails: an error counts in the statistics as soon as it is encoded. */
   ofCall(transaction: SlotTransaction): TentativeReader {
     return (slot, _key, found, previous) => {
-      const outcome = found === undefined ? this.#host.selected.keyed!.transactions!.read(transaction) : undefined;
+      const { roomBytes } = this.#host.budget;
+      if (found !== undefined || roomBytes === 0) return undefined;
+      const outcome = this.#host.selected.keyed!.transactions!.read(transaction, roomBytes);
       if (outcome?.status !== 'replied' || isErrorReply(outcome.reply)) return undefined;
       const run = this.#runAfter(previous);
       writeReply(run.encoded, outcome.reply);

@@ -73,12 +73,16 @@ export class SessionKeys implements CrdtKeys {
     this.#replies = replies;
     this.#account = account;
     this.#environment = environment;
-    this.#window = new OperationWindow(environment, selected);
+    this.#window = new OperationWindow(environment, selected, {
+      isCongested: () => account.isCongested,
+      wake: onProgress,
+    });
     this.#onProgress = onProgress;
     this.#readRuns = new ReadRuns({
       selected,
       replies,
       window: this.#window,
+      budget: environment.budget,
       inFlight: this.#inFlight,
       counters: environment.counters,
       readAgain: (database, operation, pending) => {
@@ -146,8 +150,9 @@ export class SessionKeys implements CrdtKeys {
     return !this.#paused.isEmpty;
   }
 
-  /** Resumes the first paused command. Call this in the event-loop iteration after `onProgress`. */
+  /** Starts the operations that have waited, and resumes the first paused command. Call this in the event-loop iteration after `onProgress`. */
   resume(): void {
+    this.#window.startQueued();
     const resume = this.#paused.peek();
     if (resume === undefined) return;
     this.#paused.drop();

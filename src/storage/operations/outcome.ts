@@ -44,8 +44,8 @@ export type Outcome =
     } & OfSession)
   /** Too few replicas responded. A write may still take effect later. */
   | { readonly status: 'unavailable'; readonly reason: string }
-  /** Nothing was done. `error` is a complete RESP error with its code. */
-  | { readonly status: 'refused'; readonly error: string };
+  /** Nothing was done. `error` is a complete RESP error with its code. `replyBytes`: see `exceedsReplyLimit`. */
+  | { readonly status: 'refused'; readonly error: string; readonly replyBytes?: number };
 
 interface OfSession {
   /** Set if another node has run the operation: what the client's session has now seen of the slot. */
@@ -89,6 +89,11 @@ export const OUT_OF_MEMORY = {
   status: 'refused',
   error: "OOM command not allowed when used memory > 'maxmemory'.",
 } as const satisfies Outcome;
+
+/** The outcome of an operation whose reply is longer than its `maxReplyBytes`. The client's node repeats it. */
+export function exceedsReplyLimit(replyBytes: number): Extract<Outcome, { status: 'refused' }> {
+  return { status: 'refused', error: 'OOM no memory is reserved for the reply', replyBytes };
+}
 
 /** The outcome of a write that would grow the data beyond the disk space of these nodes. */
 export function diskFullOn(nodes: readonly string[]): Extract<Outcome, { status: 'refused' }> {

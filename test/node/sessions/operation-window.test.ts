@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SharedBudget } from '../../../src/node/sessions/operation-window.ts';
+import { SharedBudget } from '../../../src/node/sessions/shared-budget.ts';
 import { DetachedValue } from '../../../src/storage/operations/detached-value.ts';
 import type { Outcome } from '../../../src/storage/operations/outcome.ts';
 import { NEVER } from '../../../src/storage/records/record.ts';
@@ -49,12 +49,14 @@ it('A pipeline of reads fetches long values a few at a time, and replies in orde
   const getsValue = ({ operation }: Begun): boolean => operation.kind === 'read' && operation.maxValueBytes >= MIB;
   const keyOf = ({ operation }: Begun): string => Buffer.from(operation.key).toString();
   let mostInFlight = 0;
+  const keys: string[] = [];
   for (let i = 0; i < client.begun.length; i++) {
     mostInFlight = Math.max(mostInFlight, client.begun.slice(i).filter(getsValue).length);
     const read = client.begun[i]!;
     const value = getsValue(read) ? Buffer.from(keyOf(read).padEnd(MIB)) : undefined;
     read.complete({ status: 'read', found: new DetachedValue(MIB, NEVER, value) });
+    keys.push(...(client.output().match(/k\d+/g) ?? []));
   }
   expect(mostInFlight).toBe(8);
-  expect(client.output().match(/k\d+/g)).toEqual(Array.from({ length: count }, (_, i) => `k${i}`));
+  expect(keys).toEqual(Array.from({ length: count }, (_, i) => `k${i}`));
 });
