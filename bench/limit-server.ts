@@ -9,7 +9,7 @@ import { fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { receiveChunks, withSharedReadBuffer } from '../src/io/client-port/shared-read-buffer.ts';
+import { receiveChunks, withSharedReadBuffer } from '../src/io/shared-read-buffer.ts';
 import { writeEagerly } from '../src/io/write-parts.ts';
 import { argumentsOf, endOfCompleteCommand, NOT_COMPLETE } from '../src/protocol/resp/complete-command.ts';
 

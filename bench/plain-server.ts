@@ -8,7 +8,7 @@
 import { fdatasync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { createServer } from 'node:net';
 import RedisParser from 'redis-parser';
-import { requestNextRead } from '../src/io/request-next-read.ts';
+import { receiveChunks } from '../src/io/shared-read-buffer.ts';
 
 const CRLF = Buffer.from('\r\n');
 const OK = Buffer.from('+OK\r\n');
@@ -93,8 +93,7 @@ const server = createServer({ noDelay: true }, socket => {
     socket.write(out.length === 1 ? out[0]! : Buffer.concat(out));
     out = [];
   };
-  socket.on('data', (chunk: Buffer) => {
-    requestNextRead(socket);
+  receiveChunks(socket, chunk => {
     const writesBefore = writes;
     parser.execute(chunk);
     if (file === undefined || writes === writesBefore) reply();

@@ -2,6 +2,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import type { Log } from '../../lib/ports/log.ts';
 import type { BusAddress, NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
 import { listen } from '../listen.ts';
+import { withSharedReadBuffer } from '../shared-read-buffer.ts';
 import type { TlsAcceptor } from '../tls/tls-acceptor.ts';
 import type { HandshakeOptions } from './handshake.ts';
 import { Incoming, type IncomingHost } from './incoming.ts';
@@ -124,7 +125,7 @@ export class Listener implements IncomingHost {
       if (this.#halfOpen.size < maxHalfOpen) break;
       oldest.close('too many half-open handshakes');
     }
-    if (this.#host.acceptor === undefined) this.#halfOpen.add(new Incoming(socket, this));
+    if (this.#host.acceptor === undefined) this.#halfOpen.add(new Incoming(withSharedReadBuffer(socket), this));
     else this.#secure(socket, this.#host.acceptor);
   }
 

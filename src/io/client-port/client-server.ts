@@ -10,11 +10,11 @@ import type { Node } from '../../node/node.ts';
 import type { FlushQueue } from '../flush-queue.ts';
 import { listen } from '../listen.ts';
 import { RateLimitedLog } from '../process/rate-limited-log.ts';
+import { withSharedReadBuffer } from '../shared-read-buffer.ts';
 import type { Certificates } from '../tls/certificates.ts';
 import { TlsAcceptor } from '../tls/tls-acceptor.ts';
 import { type ClientLimits, type ClientSocketHost, ClientSocketPump } from './client-socket.ts';
 import { FanOut } from './fan-out.ts';
-import { withSharedReadBuffer } from './shared-read-buffer.ts';
 
 export interface ClientServerOptions {
   readonly flushQueue: FlushQueue;

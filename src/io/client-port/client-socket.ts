@@ -8,10 +8,10 @@ import type { Session } from '../../node/sessions/session.ts';
 import type { ClientMemory } from '../../node/sessions/session-environment.ts';
 import { RequestDecoder, SKIPPED } from '../../protocol/resp/request-decoder.ts';
 import type { RequestLimits } from '../../protocol/resp/request-limits.ts';
+import { receiveChunks } from '../shared-read-buffer.ts';
 import { CommandPipeline } from './command-pipeline.ts';
 import { ignoreWriteErrors } from './ignore-write-errors.ts';
 import { OutputLimiter } from './output-limit.ts';
-import { receiveChunks } from './shared-read-buffer.ts';
 import { UnreadReplies } from './unread-replies.ts';
 
 /** The limits of one client connection (invariant 10). */

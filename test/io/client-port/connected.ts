@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { expect, onTestFinished, vi } from 'vitest';
 import { type ClientLimits, ClientSocketPump } from '../../../src/io/client-port/client-socket.ts';
-import { withSharedReadBuffer } from '../../../src/io/client-port/shared-read-buffer.ts';
+import { withSharedReadBuffer } from '../../../src/io/shared-read-buffer.ts';
 import { BlockPool } from '../../../src/protocol/resp/block-pool.ts';
 import { DEFAULT_REQUEST_LIMITS } from '../../../src/protocol/resp/request-limits.ts';
 import { TestSession } from '../../node/test-session.ts';

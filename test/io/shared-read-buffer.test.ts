@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { receiveChunks, withSharedReadBuffer } from '../../../src/io/client-port/shared-read-buffer.ts';
-import { DEADLINE_MS } from '../../support/until.ts';
+import { receiveChunks, withSharedReadBuffer } from '../../src/io/shared-read-buffer.ts';
+import { DEADLINE_MS } from '../support/until.ts';
 
 async function connection(): Promise<{ client: Socket; socket: Socket }> {
   const server = createServer({ allowHalfOpen: true }).listen(0, '127.0.0.1');

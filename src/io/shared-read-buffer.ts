@@ -1,7 +1,6 @@
 import { Socket, type SocketConstructorOpts } from 'node:net';
 import { Readable } from 'node:stream';
-import { bufferView } from '../../lib/own-bytes.ts';
-import { requestNextRead } from '../request-next-read.ts';
+import { bufferView } from '../lib/own-bytes.ts';
 
 /** The size of one read in Node.js. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(65_536);
@@ -39,7 +38,8 @@ export function withSharedReadBuffer(accepted: Socket): Socket {
 /** Like a listener for `data`. With a shared read buffer, chunks bypass the stream unless it is paused or has earlier ones. */
 export function receiveChunks(socket: Socket, receive: (chunk: Buffer) => void): void {
   socket.on('data', (chunk: Buffer) => {
-    requestNextRead(socket);
+    // Requests the next read. Node.js would schedule a tick for that, which costs a tenth of a small command's time.
+    socket.read(0);
     receive(chunk);
   });
   if (socket instanceof BufferingSocket) socket.receive = receive;
