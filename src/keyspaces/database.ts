@@ -59,7 +59,7 @@ export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
    */
   newSessionState?(): SessionState | undefined;
   /** Prefetches the records of a pipeline's next keys into the CPU cache. */
-  prefetch?(keys: readonly (Buffer | undefined)[]): void;
+  prefetch?(keys: readonly (Buffer | undefined)[], areWritten?: boolean): void;
   /** `slotOf`, which costs nothing for one of those keys. */
   slotOf?(key: Buffer): number;
   /**

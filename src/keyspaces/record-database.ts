@@ -31,8 +31,8 @@ export abstract class RecordDatabase<Replica extends RecordReplica> {
     return this.keyspace.evictor;
   }
 
-  prefetch(keys: readonly (Buffer | undefined)[]): void {
-    this.keyspace.store.prefetcher.lookAhead(keys);
+  prefetch(keys: readonly (Buffer | undefined)[], areWritten = false, isNeeded?: (slot: number) => boolean): void {
+    this.keyspace.store.prefetcher.lookAhead(keys, areWritten, isNeeded);
     this.collections.prefetch();
   }
 

@@ -53,15 +53,20 @@ export class Prefetcher {
     this.#index.load();
   }
 
-  /** Prefetches up to `MAX_EXPECTED` keys, whose bytes must not change afterwards. */
-  lookAhead(keys: readonly (Uint8Array | undefined)[], areWritten = false): void {
+  /**
+   * Prefetches up to `MAX_EXPECTED` keys, whose bytes must not change afterwards.
+   *
+   * @param isNeeded the keys of other slots are only hashed.
+   */
+  lookAhead(keys: readonly (Uint8Array | undefined)[], areWritten = false, isNeeded?: (slot: number) => boolean): void {
     this.#hasher.clear();
     let count = 0;
     for (const key of keys) {
       if (key === undefined || count === MAX_EXPECTED) continue;
       const slot = slotOf(key);
       this.#slots[count] = slot;
-      this.#hashes[count++] = this.#hasher.hashAhead(key, slot);
+      this.#hashes[count] = this.#hasher.hashAhead(key, slot);
+      if (isNeeded === undefined || isNeeded(slot)) count++;
     }
     // The arrays by slot miss the cache too. The shorter a loop, the more of its misses overlap.
     const slots = this.#slots;

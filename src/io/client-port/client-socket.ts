@@ -114,7 +114,11 @@ export class ClientSocketPump implements Sender, Reader {
     this.#limits = limits;
     this.#host = host;
     this.#decoder = new RequestDecoder(limits.request);
-    this.#commands = new CommandPipeline(this.#decoder, () => this.session.connection.selected.keyed);
+    this.#commands = new CommandPipeline(
+      this.#decoder,
+      () => this.session.connection.selected.keyed,
+      args => this.session.isWrite(args),
+    );
     this.#unread = new UnreadReplies(socket, () => this.#repliesWritten());
   }
 

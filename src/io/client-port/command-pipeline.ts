@@ -6,18 +6,24 @@ const MAX_COMMANDS = 16;
 /** The selected keyspace. */
 export interface Prefetcher {
   /** Receives each command's first argument, which is almost always a key. */
-  prefetch?(keys: readonly (Buffer | undefined)[]): void;
+  prefetch?(keys: readonly (Buffer | undefined)[], areWritten: boolean): void;
 }
 
 /** A client's pipelined commands, in order. For a keyspace that prefetches keys, several are decoded together. */
 export class CommandPipeline {
   readonly #decoder: RequestDecoder;
   readonly #keyspace: () => Prefetcher | undefined;
+  readonly #isWrite: (command: readonly Buffer[]) => boolean;
   #next: Buffer[] | undefined;
   /** The decoded commands after the next, in reverse. */
   #later: Buffer[][] = [];
 
-  constructor(decoder: RequestDecoder, keyspace: () => Prefetcher | undefined) {
+  constructor(
+    decoder: RequestDecoder,
+    keyspace: () => Prefetcher | undefined,
+    isWrite: (command: readonly Buffer[]) => boolean,
+  ) {
+    this.#isWrite = isWrite;
     this.#decoder = decoder;
     this.#keyspace = keyspace;
   }
@@ -51,7 +57,8 @@ export class CommandPipeline {
       command = keys.push(command[1]) < MAX_COMMANDS ? this.#decoder.nextComplete() : undefined;
     }
     this.#later = later.reverse();
-    keyspace!.prefetch!(keys);
+    // A wrong guess costs only cache misses.
+    keyspace!.prefetch!(keys, this.#isWrite(first!) && this.#isWrite(later[0]!));
     return first;
   }
 }

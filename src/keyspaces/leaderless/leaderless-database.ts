@@ -80,6 +80,15 @@ export class LeaderlessDatabase extends RecordDatabase<Keyspace> implements Keye
     return this.keyspace.hasSessions ? new LeaderlessSession(context, this.keyspace, vectorQueries) : undefined;
   }
 
+  /** The keys of writes that go to another node are prefetched when their records come back. */
+  override prefetch(keys: readonly (Buffer | undefined)[], areWritten = false): void {
+    const mayForward = areWritten && this.policy.coordinator === 'first' && !this.keyspace.isSoleReplica;
+    super.prefetch(keys, areWritten, mayForward ? this.#isDecidedHere : undefined);
+  }
+
+  readonly #isDecidedHere = (slot: number): boolean =>
+    this.#engine.firstOwners.firstOwnerOf(this.keyspace, slot) === this.#engine.context.here;
+
   findHere(
     slot: number,
     key: Buffer,

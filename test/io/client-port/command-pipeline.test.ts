@@ -11,7 +11,11 @@ function upcoming({ authenticated = true } = {}) {
   const decoder = new RequestDecoder(DEFAULT_REQUEST_LIMITS);
   decoder.authenticated = authenticated;
   const ahead: string[][] = [];
-  const commands = new CommandPipeline(decoder, () => ({ prefetch: keys => ahead.push(keys.map(String)) }));
+  const commands = new CommandPipeline(
+    decoder,
+    () => ({ prefetch: keys => ahead.push(keys.map(String)) }),
+    () => true,
+  );
   const takeAll = (): string[][] => {
     const taken: string[][] = [];
     for (let args = commands.peek(); args !== undefined; args = commands.peek()) {
