@@ -107,8 +107,7 @@ async function useKeyv(url: string): Promise<unknown> {
 }
 
 async function useCacheManager(url: string): Promise<unknown> {
-  // cache-manager works with Keyv 6, but declares the types of Keyv 5.
-  const cache = createCache({ stores: [new Keyv({ store: new KeyvRedis(url) }) as never] });
+  const cache = createCache({ stores: [new Keyv({ store: new KeyvRedis(url) })] });
   let computed = 0;
   const compute = async (): Promise<number> => ++computed;
   const wrapped = [await cache.wrap('once', compute, 60_000), await cache.wrap('once', compute, 60_000)];
