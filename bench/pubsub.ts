@@ -13,6 +13,7 @@ import { MessageType } from '../src/keyspaces/wire/message-type.ts';
 import { WorkingMemory } from '../src/lib/working-memory.ts';
 import { PubSub } from '../src/node/pubsub/pubsub.ts';
 import { Subscriber } from '../src/node/pubsub/subscriber.ts';
+import { noHolding } from '../test/node/pubsub/no-holding.ts';
 import { markdownTable } from './harness/report.ts';
 
 const CHANNELS = 100;
@@ -32,6 +33,8 @@ function makeNodes(size: number): readonly PubSub[] {
         clock: { wallMs: () => 0, monotonicMs: () => 0 },
         log: { info() {}, warn() {}, error() {} },
         workingMemory: new WorkingMemory(),
+        held: noHolding(),
+        hasEvents: () => false,
         timeoutMs: 500,
         peers: () => peers,
         firstId: 1,

@@ -1,6 +1,7 @@
 import type { Peer } from '../cluster/peers/peer.ts';
 import type { Unavailable } from '../commands/core/context.ts';
 import type { KeyOperation, SlotTransaction } from '../commands/core/key-operation.ts';
+import type { Origin } from '../commands/pubsub/subscriptions.ts';
 import type { DatabaseSize, ServerKeyspace } from '../commands/server-interfaces/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../commands/server-interfaces/replication.ts';
 import { globalLevelOf, type ReplicaCount } from '../lib/replica-count.ts';
@@ -10,6 +11,8 @@ import type { KeyWatcher } from '../storage/observers.ts';
 import type { KeyPage, ScanPosition } from '../storage/operations/key-page.ts';
 import type { Mutation } from '../storage/operations/mutation.ts';
 import type { LiveValue, Outcome, OutcomeSink } from '../storage/operations/outcome.ts';
+import type { SlotVector } from '../storage/records/slot-vector.ts';
+import type { CatchingUp } from './causes.ts';
 import type { CrdtCollections } from './crdt/crdt-collections.ts';
 import type { Durability } from './durability.ts';
 import type { Eviction } from './eviction/eviction.ts';
@@ -58,6 +61,19 @@ export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
    * session guarantees.
    */
   newSessionState?(): SessionState | undefined;
+  /**
+   * What this node has of the slots, as the causes of a message. Undefined if the keyspace has no session guarantees.
+   *
+   * @param seen what another node has reported of the slots.
+   */
+  originOf?(slots: readonly number[], seen?: SlotVector): Origin | undefined;
+  /**
+   * Begins to wait for this keyspace's part of a message's causes.
+   *
+   * @param from the message's sender; undefined for this node.
+   * @throws MalformedMessageError
+   */
+  catchUpWith?(part: Buffer, from: Peer | undefined): CatchingUp;
   /** Prefetches the records of a pipeline's next keys into the CPU cache. */
   prefetch?(keys: readonly (Buffer | undefined)[]): void;
   /** `slotOf`, which costs nothing for one of those keys. */

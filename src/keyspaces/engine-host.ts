@@ -9,6 +9,7 @@ import type { AclLogEvent } from '../commands/acl/users.ts';
 import type { CommandFailed } from '../commands/core/command-failures.ts';
 import type { RegisteredCommand } from '../commands/core/registered-command.ts';
 import type { Census, CensusQuery } from '../commands/pubsub/census.ts';
+import type { Origin } from '../commands/pubsub/subscriptions.ts';
 import type { LongScripts } from '../commands/server-interfaces/keyspaces.ts';
 import type { HashKey } from '../lib/half-sip-hash.ts';
 import type { Log } from '../lib/ports/log.ts';
@@ -22,7 +23,7 @@ import type { FastTier } from '../scripting/scripts/short-runs.ts';
 import type { Stemmer } from '../search/text/stems.ts';
 import type { GraphCache } from '../search/vector/graph-cache.ts';
 import type { Durability } from './durability.ts';
-import type { KeyspaceEvents } from './keyspace-events.ts';
+import type { KeyspaceEvents, OriginOf } from './keyspace-events.ts';
 import type { DurabilityMode } from './policy.ts';
 import type { Encoded } from './wire/message-type.ts';
 
@@ -93,14 +94,16 @@ export interface ScriptingHost {
   readonly scriptCompiler?: FastTier | undefined;
   /** The scripts of the keyspaces that are not strong. `SCRIPT LOAD` and `FLUSH` change those of all nodes. */
   readonly scripts: ScriptCache;
+  /** For the messages of a script on a slot. */
+  readonly originOf?: OriginOf;
   /** Publishes a message for a script, to the subscribers on all nodes. */
-  publish(space: ChannelSpace, channel: Buffer, payload: Buffer): void;
+  publish(space: ChannelSpace, channel: Buffer, payload: Buffer, origin?: Origin): void;
   /**
    * Like `publish`. Calls `done` once, possibly synchronously, when the nodes that may have subscribers have the message.
    *
    * @returns the longest time that this can take, in ms.
    */
-  publishAndConfirm(space: ChannelSpace, channel: Buffer, payload: Buffer, done: () => void): number;
+  publishAndConfirm(space: ChannelSpace, channel: Buffer, payload: Buffer, done: () => void, origin?: Origin): number;
   /** Counts the subscribers on all nodes. Calls `done` once, possibly synchronously. */
   takeCensus(query: CensusQuery, done: (census: Census) => void): void;
   /** For `MONITOR` and `OBJECT IDLETIME`: a script of one of this node's clients calls a command. */

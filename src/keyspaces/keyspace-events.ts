@@ -1,9 +1,11 @@
 import type { Peer } from '../cluster/peers/peer.ts';
 import type { KeyOperation } from '../commands/core/key-operation.ts';
+import type { Origin } from '../commands/pubsub/subscriptions.ts';
 import type { Clock } from '../lib/ports/clock.ts';
 import type { ChannelSpace } from '../protocol/redis/channel-space.ts';
 import { slotOf } from '../protocol/redis/slots.ts';
 import type { OutcomeSink } from '../storage/operations/outcome.ts';
+import type { SlotVector } from '../storage/records/slot-vector.ts';
 import { EVENTS_OF_CLASS, type EventClass, eventsOf, type KeyEvent } from '../types/dataset/key-events.ts';
 
 /** The longest channel name that the bus can carry. A longer key gets no `__keyspace@` notification. */
@@ -26,19 +28,26 @@ export function subjectOfEvent(channel: string, payload: Buffer): EventSubject |
 /** Publishes what an expiry has done to a key. @param event by default `expired`. */
 export type ExpiryPublisher = (key: Buffer, event?: KeyEvent) => void;
 
+type Publish = (space: ChannelSpace, channel: Buffer, payload: Buffer, origin: Origin | undefined) => void;
+
+/** As `KeyedDatabase.originOf`. */
+export type OriginOf = (db: number, slots: readonly number[], seen?: SlotVector) => Origin | undefined;
+
 /** Publishes the keyspace notifications that `notify-keyspace-events` selects. */
 export class KeyspaceEvents {
   /** Whether any notification is enabled. Hot paths check this first. */
   areOn = false;
   /** Whether any notification besides `expired` and `evicted` is enabled. */
   hasCommandEvents = false;
-  readonly #publish: (space: ChannelSpace, channel: Buffer, payload: Buffer) => void;
+  readonly #publish: Publish;
+  readonly #originOf: OriginOf | undefined;
   #selection = '';
   #events: ReadonlySet<KeyEvent> = new Set();
   #byKey = false;
   #byEvent = false;
 
-  constructor(publish: (space: ChannelSpace, channel: Buffer, payload: Buffer) => void) {
+  constructor(publish: Publish, originOf?: OriginOf) {
+    this.#originOf = originOf;
     this.#publish = publish;
   }
 
@@ -65,7 +74,7 @@ export class KeyspaceEvents {
       complete: outcome => {
         sink.complete(outcome);
         if (outcome.status !== 'written' || !outcome.applied) return;
-        for (const event of eventsOf(mutation, clock.wallMs())) this.publish(db, Buffer.from(key), event);
+        for (const event of eventsOf(mutation, clock.wallMs())) this.publish(db, Buffer.from(key), event, outcome.seen);
       },
     };
   }
@@ -86,13 +95,15 @@ export class KeyspaceEvents {
     return this.#events.has(event);
   }
 
-  publish(db: number, key: Buffer, event: KeyEvent): void {
+  /** @param seen as in `Outcome`. */
+  publish(db: number, key: Buffer, event: KeyEvent, seen?: SlotVector): void {
     if (!this.#events.has(event)) return;
     const name = Buffer.from(event);
+    const origin = this.#originOf?.(db, [slotOf(key)], seen);
     if (this.#byKey) {
       const channel = Buffer.concat([Buffer.from(`__keyspace@${db}__:`), key]);
-      if (channel.length <= MAX_CHANNEL_BYTES) this.#publish('channel', channel, name);
+      if (channel.length <= MAX_CHANNEL_BYTES) this.#publish('channel', channel, name, origin);
     }
-    if (this.#byEvent) this.#publish('channel', Buffer.from(`__keyevent@${db}__:${event}`), key);
+    if (this.#byEvent) this.#publish('channel', Buffer.from(`__keyevent@${db}__:${event}`), key, origin);
   }
 }

@@ -18,6 +18,8 @@ export interface SessionState {
    * @throws MalformedMessageError, without having changed anything.
    */
   restore(part: Buffer): void;
+  /** This database's share of `Origin.causesFor`. */
+  causesFor(receiver: object): Buffer;
   /**
    * For guarantees across keys. Calls back once this node has all that the session has seen, or after `session-timeout`
    * with a description of what it lacks.

@@ -10,7 +10,7 @@ import { setTunable } from '../commands/server/redis-tunables.ts';
 import type { ClientQueryResponse } from '../commands/server-interfaces/clients.ts';
 import { IN_MEMORY } from '../keyspaces/durability.ts';
 import type { NodeHost, ScriptingHost } from '../keyspaces/engine-host.ts';
-import { KeyspaceEvents } from '../keyspaces/keyspace-events.ts';
+import { KeyspaceEvents, type OriginOf } from '../keyspaces/keyspace-events.ts';
 import { ReplicationCounters } from '../keyspaces/leaderless/keyspace/counters.ts';
 import { firstOperationId } from '../keyspaces/operation-id.ts';
 import { MessageType } from '../keyspaces/wire/message-type.ts';
@@ -43,6 +43,7 @@ import { MemoryBudget } from './memory-budget.ts';
 import type { NodeOptions, NodePorts } from './node-options.ts';
 import type { NodeStatus } from './node-status.ts';
 import { NodeStorage } from './persistence/node-storage.ts';
+import { HeldMessages } from './pubsub/held-messages.ts';
 import { PubSub } from './pubsub/pubsub.ts';
 import { NodeSentinel } from './sentinel/node-sentinel.ts';
 import type { ClientSocket } from './sessions/client-connection.ts';
@@ -97,6 +98,7 @@ export class Node implements NodeStatus {
   readonly initialLoad: InitialLoad;
   readonly users: ClusterUsers;
   readonly explainer: Explainer;
+  readonly #held: HeldMessages;
   readonly #options: NodeOptions;
   readonly #ports: NodePorts;
   /** The machine's clock, corrected while it is skewed. */
@@ -165,7 +167,17 @@ export class Node implements NodeStatus {
     const { links } = member;
     const timeoutMs = options.replication.requestTimeoutMs;
     const firstId = firstOperationId({ actors: this.#actors, self: this.#actors.intern(actor) });
+    this.#held = new HeldMessages({
+      clock: ports.clock,
+      log: ports.log,
+      workingMemory: this.workingMemory,
+      timeoutMs: options.replication.sessionTimeoutMs,
+      cluster: () => this.cluster,
+      soon: action => ports.soon(action),
+    });
     this.pubsub = new PubSub({
+      held: this.#held,
+      hasEvents: () => this.keyspaceEvents.hasCommandEvents,
       workingMemory: this.workingMemory,
       clock: ports.clock,
       firstId,
@@ -175,12 +187,14 @@ export class Node implements NodeStatus {
       isDraining: ({ name }) => ports.outbox.isDraining?.(name) === true,
       send: ({ name }, { head, body }) => ports.outbox.send(name, head, body),
     });
-    this.keyspaceEvents = new KeyspaceEvents((space, channel, payload) => this.pubsub.publish(space, channel, payload));
+    this.keyspaceEvents = new KeyspaceEvents(this.pubsub.publish.bind(this.pubsub), this.#originOf);
     this.keyspaceEvents.select(options.keyspaceEvents);
     this.initialLoad = new InitialLoad(this.settings, ports.log);
     this.users = this.#makeUsers();
     const feedPorts: TrackingPorts = {
       workingMemory: this.workingMemory,
+      held: this.#held,
+      originOf: this.#originOf,
       cluster: () => this.cluster,
       clock: this.#guard,
       firstId,
@@ -317,6 +331,7 @@ export class Node implements NodeStatus {
     try {
       if (PubSub.receives(message)) this.pubsub.receive(peer, message);
       else this.cluster!.receive(peer, message);
+      this.#held.recheck();
     } catch (error) {
       if (!(error instanceof MalformedMessageError)) throw error;
       this.#ports.log.warn(MALFORMED, { peer: from, reason: error.message });
@@ -350,6 +365,7 @@ export class Node implements NodeStatus {
       this.#hitReports.tick(nowMs, this.cluster.databases, this.cluster.peers.length);
     }
     member.freeMemoryReports?.tick(nowMs);
+    this.#held.tick();
     this.pubsub.tick();
     this.settings.tick();
     this.storage?.tick(nowMs);
@@ -390,6 +406,12 @@ export class Node implements NodeStatus {
     return engines.map(engine => engine.membership.handOffWrites?.()).includes(true);
   }
 
+  /** Reads of a strong keyspace miss no committed write, so its messages have no causes. */
+  readonly #originOf: OriginOf = (db, slots, seen) => {
+    const database = this.cluster?.databaseOf(db);
+    return database?.commands === undefined ? database?.originOf?.(slots, seen) : undefined;
+  };
+
   #receiveControl(from: Peer, control: ControlMessage): void {
     const { monitors, tracking } = this.clients;
     switch (control.kind) {
@@ -425,9 +447,10 @@ export class Node implements NodeStatus {
       graphs: this.graphs,
       scriptCompiler: this.#ports.scriptCompiler,
       keyspaceEvents: this.keyspaceEvents,
-      publish: (space, channel, payload) => this.pubsub.publish(space, channel, payload),
-      publishAndConfirm: (space, channel, payload, done) => {
-        this.pubsub.publishAndCount(space, channel, payload, done);
+      originOf: this.#originOf,
+      publish: (space, channel, payload, origin) => this.pubsub.publish(space, channel, payload, origin),
+      publishAndConfirm: (space, channel, payload, done, origin) => {
+        this.pubsub.publishAndCount(space, channel, payload, done, origin);
         return this.pubsub.countTimeoutMs;
       },
       takeCensus: (query, done) => this.pubsub.takeCensus(query, done),

@@ -27,6 +27,7 @@ import { HotKeys } from '../../src/node/sessions/hot-keys.ts';
 import { SlowLog } from '../../src/node/sessions/slow-log.ts';
 import type { ReplyWriter } from '../../src/protocol/resp/reply-writer.ts';
 import { END_OF_KEYS, type KeyPage } from '../../src/storage/operations/key-page.ts';
+import { noHolding } from '../node/pubsub/no-holding.ts';
 import { usersOfOneNode } from './users-of-one-node.ts';
 
 const POSITION_STEP = 2 ** 20;
@@ -89,6 +90,8 @@ export class FakeServer implements Server, Membership {
     workingMemory: new WorkingMemory(),
     clock: { wallMs: () => this.wallMs(), monotonicMs: () => this.monotonicMs() },
     log: { info: () => {}, warn: () => {}, error: () => {} },
+    held: noHolding(),
+    hasEvents: () => false,
     timeoutMs: 500,
     peers: () => [],
     firstId: 1,

@@ -31,6 +31,7 @@ import { bareKeyspace } from '../keyspaces/leaderless/keyspace/bare-keyspace.ts'
 import { namesTo, TestRings } from '../keyspaces/leaderless/rings.ts';
 import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { executeAlone } from './execute-alone.ts';
+import { noHolding } from './pubsub/no-holding.ts';
 
 const WALL_MS = 1_800_000_000_000;
 const TABLE = createCommandTable();
@@ -80,7 +81,10 @@ export class TestSession {
       ),
       spikes: server.spikes,
       monitors: new Monitors(alone, new Map()),
-      tracking: new KeyTracking({ ...alone, workingMemory, cluster: () => undefined }, new Map()),
+      tracking: new KeyTracking(
+        { ...alone, workingMemory, cluster: () => undefined, held: noHolding(), originOf: () => undefined },
+        new Map(),
+      ),
       table: TABLE,
       budget: new SharedBudget(),
       server,

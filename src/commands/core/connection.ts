@@ -1,6 +1,6 @@
 import type { ReplicaCount } from '../../lib/replica-count.ts';
 import type { Login, User } from '../acl/users.ts';
-import type { Subscriptions } from '../pubsub/subscriptions.ts';
+import type { Origin, Subscriptions } from '../pubsub/subscriptions.ts';
 
 /** The state of a connection, which outlives its commands. */
 export interface Connection {
@@ -73,6 +73,8 @@ export interface KeyspaceSelection {
   readonly minCopies: number;
   /** The weakest durability among the keyspaces to which the connection has written. */
   readonly minDurability: 'none' | 'batched' | 'sync';
+  /** For the connection's messages. Undefined until it has written where a read can miss that, or has used a token. */
+  readonly origin?: Origin | undefined;
   /** Creates a token for everything that the session has seen. The cluster must be bootstrapped. */
   saveSession(done: (token: string) => void): void;
   /** Merges a session token into this session. @returns an error on failure. */

@@ -70,7 +70,8 @@ const publisherOf = (space: ChannelSpace): Pick<PublisherCommand, 'run' | 'runOn
     const [, channel, payload] = args as [Buffer, Buffer, Buffer];
     if (channel.length > MAX_PATTERN_BYTES) return reply.error(CHANNEL_TOO_LONG);
     const fill = server.deferReply(connection);
-    server.channels.publishAndCount(space, channel, payload, receivers => fill(later => later.integer(receivers)));
+    const done = (receivers: number): void => fill(later => later.integer(receivers));
+    server.channels.publishAndCount(space, channel, payload, done, connection.selected.origin);
   },
   runOnReplica({ args, reply, channels }) {
     const [, channel, payload] = args as [Buffer, Buffer, Buffer];

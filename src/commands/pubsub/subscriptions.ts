@@ -19,11 +19,29 @@ export interface Subscriptions {
   clear(): void;
 }
 
+/** The publisher of a message that must not overtake writes. */
+export interface Origin {
+  /** A node delivers the messages of one lane of a sender in order. */
+  readonly lane: number;
+  /**
+   * Encodes those writes, less what it has returned for this receiver before.
+   *
+   * @param receiver stands for a node for as long as that gets all that is sent to it.
+   */
+  causesFor(receiver: object): Buffer;
+}
+
 /** This node's subscriptions, and cluster-wide publishing. */
 export interface Channels {
   publish(space: ChannelSpace, channel: Buffer, payload: Buffer): void;
   /** Like `publish`. Calls `done` once, possibly synchronously, with the number of receivers on all nodes. */
-  publishAndCount(space: ChannelSpace, channel: Buffer, payload: Buffer, done: (receivers: number) => void): void;
+  publishAndCount(
+    space: ChannelSpace,
+    channel: Buffer,
+    payload: Buffer,
+    done: (receivers: number) => void,
+    origin?: Origin,
+  ): void;
   /** The channels or patterns that have subscribers at this node, as latin1. */
   names(kind: SubscriptionKind): Iterable<string>;
   /** Counts this node's subscribers of a channel, excluding patterns. @param channel in latin1. */

@@ -1,8 +1,10 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import type { Unavailable } from '../../commands/core/context.ts';
 import { isWrite, type KeyOperation, type SlotTransaction } from '../../commands/core/key-operation.ts';
+import type { Origin } from '../../commands/pubsub/subscriptions.ts';
 import type { ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-interfaces/replication.ts';
+import { readerOf } from '../../lib/byte-reader.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { ReplicaCount } from '../../lib/replica-count.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
@@ -18,16 +20,20 @@ import {
 } from '../../storage/operations/outcome.ts';
 import { StoredValue } from '../../storage/operations/stored-value.ts';
 import { NEVER } from '../../storage/records/record.ts';
+import { joinSlotVectors, NO_ENTRIES } from '../../storage/records/slot-vector.ts';
+import { type CatchingUp, originOnNode } from '../causes.ts';
 import { type ConvergenceResult, type KeyedDatabase, NEEDS_PEERS, type TentativeReader } from '../database.ts';
 import { RecordDatabase } from '../record-database.ts';
 import type { Run, RunForwarder, Runs } from '../runs.ts';
 import { describeVersion } from '../stored-version.ts';
+import { encodeSlotCauses, TokenPart, type VectorOfSlot } from '../wire/session-messages.ts';
 import type { CatchUp } from './anti-entropy/catch-up.ts';
 import type { Route } from './coordinator/first-owners.ts';
 import type { Hints } from './hinted-handoff/hints.ts';
 import type { Keyspace } from './keyspace/keyspace.ts';
 import type { ReplicationContext } from './keyspace/replication-context.ts';
 import type { Receivers } from './message-router.ts';
+import { CauseWaits } from './sessions/cause-waits.ts';
 import { LeaderlessSession } from './sessions/leaderless-session.ts';
 import type { VectorQueries } from './sessions/vector-queries.ts';
 import { keepLiveKeys } from './whole-keyspace/live-keys.ts';
@@ -47,12 +53,14 @@ interface EngineParts
 export class LeaderlessDatabase extends RecordDatabase<Keyspace> implements KeyedDatabase, RunForwarder {
   readonly #engine: EngineParts;
   readonly #clock: Clock;
+  readonly #causeWaits: CauseWaits;
   readonly #found = new StoredValue();
 
   constructor(keyspace: Keyspace, engine: EngineParts) {
     super(keyspace);
     this.#engine = engine;
     this.#clock = engine.context.clock;
+    this.#causeWaits = new CauseWaits(engine.context, keyspace, engine.vectorQueries);
   }
 
   get isCatchingUp(): boolean {
@@ -78,6 +86,17 @@ export class LeaderlessDatabase extends RecordDatabase<Keyspace> implements Keye
   newSessionState(): LeaderlessSession | undefined {
     const { context, vectorQueries } = this.#engine;
     return this.keyspace.hasSessions ? new LeaderlessSession(context, this.keyspace, vectorQueries) : undefined;
+  }
+
+  originOf(slots: readonly number[], seen = NO_ENTRIES): Origin | undefined {
+    const { vectors, db, hasSessions } = this.keyspace;
+    if (!hasSessions) return undefined;
+    const causeOf = (slot: number): VectorOfSlot => ({ slot, vector: joinSlotVectors(vectors.of(slot), seen) });
+    return originOnNode(() => encodeSlotCauses(this.#engine.context.codec, db, slots.map(causeOf)));
+  }
+
+  catchUpWith(part: Buffer): CatchingUp {
+    return this.#causeWaits.begin(this.#engine.context.codec.decode(TokenPart, readerOf(part, 1)));
   }
 
   findHere(

@@ -8,8 +8,10 @@ import {
   type SlotTransaction,
   type WriteOperation,
 } from '../../commands/core/key-operation.ts';
+import type { Origin } from '../../commands/pubsub/subscriptions.ts';
 import type { ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-interfaces/replication.ts';
+import { readerOf } from '../../lib/byte-reader.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
 import { bytesToAdmit, bytesToStore, type Mutation } from '../../storage/operations/mutation.ts';
@@ -23,6 +25,7 @@ import {
   PAST_DEADLINE,
   WRITTEN,
 } from '../../storage/operations/outcome.ts';
+import { type CatchingUp, originOnNode } from '../causes.ts';
 import { pageOfKeys, sizesOf } from '../crdt/all-keys.ts';
 import type { SweepStep } from '../crdt/crdt-collections.ts';
 import type { Sweep } from '../crdt/expired-collections.ts';
@@ -224,6 +227,21 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
 
   newSessionState(): MirrorSession | undefined {
     return this.policy.session ? new MirrorSession(this.keyspace, this.#host, this.#messages, this.#tokens) : undefined;
+  }
+
+  originOf(): Origin | undefined {
+    return this.policy.session ? originOnNode(() => this.newSessionState()!.causesFor()) : undefined;
+  }
+
+  catchUpWith(part: Buffer, from: Peer | undefined): CatchingUp {
+    const summary = this.#messages.readSummary(readerOf(part));
+    const isDone = (): boolean => this.keyspace.summary.includes(summary);
+    const retry = (): void => {
+      if (this.#lock.isHeld || isDone()) return;
+      this.gossip.pullFromAny(from?.reachable ? [from] : undefined);
+    };
+    retry();
+    return { isDone, retry };
   }
 
   findHere(

@@ -1,6 +1,8 @@
+import { NO_STAMP } from '../../cluster/clocks/hybrid-clock.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { nodeOfActor } from '../../lib/identifier.ts';
+import { encodeCauses, NO_CAUSES } from '../causes.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { SessionState } from '../session-state.ts';
 import type { MirrorMessages } from './messages.ts';
@@ -18,6 +20,7 @@ export class MirrorSession implements SessionState {
   readonly #messages: MirrorMessages;
   readonly #tokens: WaitingTokens;
   #awaited: SummaryVector | undefined;
+  #hasToken = false;
 
   constructor(keyspace: MirrorKeyspace, host: EngineHost, messages: MirrorMessages, tokens: WaitingTokens) {
     this.#tokens = tokens;
@@ -49,11 +52,30 @@ export class MirrorSession implements SessionState {
   }
 
   save(done: (part: Uint8Array | undefined) => void): void {
+    const seen = this.#seen();
+    this.#tokens.untilHeld(seen, () => done(this.#encode(seen)));
+  }
+
+  /** A node that has this one's last write has all that preceded it here. */
+  causesFor(): Buffer {
+    const { summary, policy } = this.#keyspace;
+    if (this.#hasToken) return encodeCauses(policy.db, this.#encode(this.#seen()));
+    const self = this.#host.actors.intern(this.#host.actor);
+    const stamp = summary.entries.get(self);
+    if (stamp === undefined) return NO_CAUSES;
+    return encodeCauses(policy.db, this.#encode(new SummaryVector(NO_STAMP, [[self, stamp]])));
+  }
+
+  #seen(): SummaryVector {
     const seen = this.#keyspace.summary.copy();
     if (this.#awaited !== undefined) seen.join(this.#awaited);
+    return seen;
+  }
+
+  #encode(summary: SummaryVector): Uint8Array {
     const out = new ByteWriter(256);
-    this.#messages.writeSummary(out, seen);
-    this.#tokens.untilHeld(seen, () => done(out.view()));
+    this.#messages.writeSummary(out, summary);
+    return out.view();
   }
 
   restore(part: Buffer): void {
@@ -61,6 +83,7 @@ export class MirrorSession implements SessionState {
     // This node may timestamp the session's next write, which must supersede all that the session has seen (invariant
     // 2).
     if (!this.#host.clock.isTooFarAhead(seen.greatest)) this.#host.stamps.observe(seen.greatest);
+    this.#hasToken = true;
     this.#awaited ??= new SummaryVector();
     this.#awaited.join(seen);
   }

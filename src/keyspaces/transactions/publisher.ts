@@ -1,3 +1,4 @@
+import type { Origin } from '../../commands/pubsub/subscriptions.ts';
 import type { ChannelSpace } from '../../protocol/redis/channel-space.ts';
 import { inFrontOf, isFailure, type Outcome, type OutcomeSink } from '../../storage/operations/outcome.ts';
 import type { TransactionHost } from '../engine-host.ts';
@@ -22,11 +23,13 @@ interface Turn {
  * overtake each other, so a transaction with messages also waits for the earlier ones of its slot.
  */
 export class Publisher {
-  readonly #host: Pick<TransactionHost, 'clock' | 'publish' | 'publishAndConfirm'>;
+  readonly #host: Pick<TransactionHost, 'clock' | 'originOf' | 'publish' | 'publishAndConfirm'>;
+  readonly #db: number;
   /** By slot, in commit order. */
   readonly #turns = new Map<number, Set<Turn>>();
 
-  constructor(host: TransactionHost) {
+  constructor(host: TransactionHost, db: number) {
+    this.#db = db;
     this.#host = host;
   }
 
@@ -47,7 +50,8 @@ export class Publisher {
     const sinceMs = this.#host.clock.monotonicMs();
     const finish = (outcome: Outcome): void => {
       if (isFailure(outcome)) return sink.complete(outcome);
-      const waitMs = this.#publish(publications, isAwaited, () => sink.complete(outcome));
+      const origin = slot === undefined ? undefined : this.#host.originOf?.(this.#db, [slot]);
+      const waitMs = this.#publish(publications, origin, isAwaited, () => sink.complete(outcome));
       if (waitMs > 0) sink.extendDeadline?.(Math.ceil(this.#host.clock.monotonicMs() - sinceMs) + waitMs);
     };
     if (slot === undefined || publications.every(each => typeof each === 'function'))
@@ -77,17 +81,22 @@ export class Publisher {
   }
 
   /** @returns the longest time until it calls `done`; 0 if it has. */
-  #publish(publications: readonly Publication[], isAwaited: boolean, done: () => void): number {
+  #publish(
+    publications: readonly Publication[],
+    origin: Origin | undefined,
+    isAwaited: boolean,
+    done: () => void,
+  ): number {
     // One more, so that `done` is called after the last has been sent.
     let left = 1;
     let waitMs = 0;
     const confirmed = (): void => void (--left === 0 && done());
     for (const each of publications) {
       if (typeof each === 'function') each();
-      else if (!isAwaited) this.#host.publish(each.space, each.channel, each.payload);
+      else if (!isAwaited) this.#host.publish(each.space, each.channel, each.payload, origin);
       else {
         left++;
-        waitMs = this.#host.publishAndConfirm(each.space, each.channel, each.payload, confirmed);
+        waitMs = this.#host.publishAndConfirm(each.space, each.channel, each.payload, confirmed, origin);
       }
     }
     confirmed();

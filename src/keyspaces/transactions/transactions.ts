@@ -54,7 +54,7 @@ export class Transactions {
     this.#replica = replica;
     this.#host = host;
     this.pacer = new Pacer(host);
-    this.#publisher = new Publisher(host);
+    this.#publisher = new Publisher(host, replica.policy.db);
     this.#self = host.actors.intern(host.actor);
   }
 

@@ -2,8 +2,17 @@ import { Census, type CensusQuery } from '../../commands/pubsub/census.ts';
 import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { CHANNEL_SPACES, type ChannelSpace } from '../../protocol/redis/channel-space.ts';
-import { readNatural, readSlot, readWord } from './checked-reads.ts';
+import { readNatural, readSlot } from './checked-reads.ts';
 import { type Encoded, endMessage, MessageType } from './message-type.ts';
+
+/** What `HeldMessages` needs to know of a message. */
+export interface Hold {
+  readonly lane: number;
+  readonly causes: Buffer;
+}
+
+/** Added to the kind of channel if a `Hold` follows. */
+const HAS_HOLD = 0x80;
 
 /** A message that a client has published. */
 export interface Publication {
@@ -16,6 +25,7 @@ export interface Publication {
   readonly longBefore: number;
   /** Set if the sender wants the number of receivers, in a response with this id. */
   readonly id?: number | undefined;
+  readonly hold?: Hold | undefined;
 }
 
 /** The channels that a node has subscribers for, by slot. */
@@ -38,10 +48,11 @@ export interface SentNotice extends InterestNotice {
 export class PubSubMessages {
   readonly #out = new ByteWriter();
 
-  encodePublish({ space, channel, payload, stream, longBefore, id }: Publication): Encoded {
+  encodePublish({ space, channel, payload, stream, longBefore, id, hold }: Publication): Encoded {
     const out = this.#begin(id === undefined ? MessageType.publish : MessageType.countedPublish);
     if (id !== undefined) out.natural(id);
-    out.u8(CHANNEL_SPACES.indexOf(space));
+    out.u8(CHANNEL_SPACES.indexOf(space) | (hold === undefined ? 0 : HAS_HOLD));
+    if (hold !== undefined) writeHold(out, hold);
     out.natural(stream);
     out.u32(longBefore);
     out.u16(channel.length);
@@ -50,10 +61,13 @@ export class PubSubMessages {
   }
 
   decodePublish(input: ByteReader): Publication {
-    const space = readWord(input, CHANNEL_SPACES, 'a kind of channel');
+    const kind = input.u8();
+    const space = CHANNEL_SPACES[kind & ~HAS_HOLD];
+    if (space === undefined) throw new MalformedMessageError(`Cannot read a kind of channel: there is no ${kind}`);
+    const hold = kind & HAS_HOLD ? readHold(input) : undefined;
     const stream = readNatural(input, 'a stream');
     const longBefore = input.u32();
-    return { space, stream, longBefore, channel: input.raw(input.u16()), payload: input.rest() };
+    return { space, stream, longBefore, channel: input.raw(input.u16()), payload: input.rest(), hold };
   }
 
   decodeCountedPublish(input: ByteReader): Publication {
@@ -72,20 +86,26 @@ export class PubSubMessages {
     return { id: readNatural(input, 'an id'), receivers: input.u32() };
   }
 
-  encodeCensusQuery(id: number, { maxBytes, channels }: CensusQuery): Encoded {
+  encodeCensusQuery(id: number, { maxBytes, channels }: CensusQuery, hold?: Hold): Encoded {
     const out = this.#begin(MessageType.censusQuery);
     out.natural(id);
     out.u32(maxBytes);
     out.u32(channels.length);
     for (const channel of channels) out.bytes(Buffer.from(channel, 'latin1'));
+    if (hold !== undefined) writeHold(out, hold);
     return endMessage(out);
   }
 
   /** The sender adds the zeros itself. */
-  decodeCensusQuery(input: ByteReader): { readonly id: number; readonly query: CensusQuery } {
+  decodeCensusQuery(input: ByteReader): {
+    readonly id: number;
+    readonly query: CensusQuery;
+    readonly hold: Hold | undefined;
+  } {
     const [id, maxBytes] = [readNatural(input, 'an id'), input.u32()];
     const channels = Array.from({ length: input.count(4) }, () => input.bytes().toString('latin1'));
-    return { id, query: { maxBytes, channels, listsZeros: false } };
+    const hold = input.remaining > 0 ? readHold(input) : undefined;
+    return { id, query: { maxBytes, channels, listsZeros: false }, hold };
   }
 
   encodeCensus(id: number, census: Census): Encoded {
@@ -133,4 +153,13 @@ export class PubSubMessages {
     this.#out.u8(type);
     return this.#out;
   }
+}
+
+function writeHold(out: ByteWriter, { lane, causes }: Hold): void {
+  out.natural(lane);
+  out.bytes(causes);
+}
+
+function readHold(input: ByteReader): Hold {
+  return { lane: readNatural(input, 'a lane'), causes: input.bytes() };
 }

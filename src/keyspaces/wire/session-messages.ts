@@ -9,6 +9,7 @@ import {
   type SlotVector,
   type VectorEntry,
 } from '../../storage/records/slot-vector.ts';
+import { encodeCauses, NO_CAUSES } from '../causes.ts';
 import { readStamp, readWord } from './checked-reads.ts';
 import {
   boolean,
@@ -25,7 +26,7 @@ import {
   type ValueOf,
   word,
 } from './fields.ts';
-import { layout } from './layout.ts';
+import { type LayoutCodec, layout } from './layout.ts';
 import { MessageType } from './message-type.ts';
 import type { RecordCodec } from './record-codec.ts';
 
@@ -84,12 +85,24 @@ export const TokenPart = layout<readonly VectorOfSlot[]>(0xff, {
       .flatMap(({ actor, entries }) => entries.map(({ slot, ...entry }) => ({ slot, vector: [{ actor, ...entry }] }))),
 });
 
+/** A keyspace's causes of a message have the layout of a token's part. */
+export function encodeSlotCauses(codec: LayoutCodec, db: number, slots: readonly VectorOfSlot[]): Buffer {
+  return slots.some(({ vector }) => vector.length > 0)
+    ? encodeCauses(db, codec.encode(TokenPart, slots).head)
+    : NO_CAUSES;
+}
+
 /**
- * Queries a replica for the entries that it cannot prove to have. `isStopping` also asks it to merge from the sender.
+ * - `proof`: which entries can the replica not prove to have?
+ * - `wait`: which of those can it still get (`SlotVectors.awaitedOf`)?
+ * - `merge`: the same, and it should merge from the owners that may have them.
  */
+const purpose = word(['proof', 'merge', 'wait']);
+export type QueryPurpose = ValueOf<typeof purpose>;
+
 export const VectorQuery = layout(
   MessageType.vectorQuery,
-  struct({ id: natural, db: u8, isStopping: boolean, slots: slotVectors }),
+  struct({ id: natural, db: u8, purpose, slots: slotVectors }),
 );
 export type VectorQuery = ValueOf<typeof VectorQuery>;
 

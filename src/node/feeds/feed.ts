@@ -18,8 +18,10 @@ export interface FeedPorts extends PollPorts {
 export interface FeedReader {
   /** Whether any local client wants the feed. */
   isListening(): boolean;
-  /** Handles an item from another node. */
-  take(item: Buffer): void;
+  /** Handles a batch of items from another node. */
+  take(items: readonly Buffer[], from: Peer, causes: Buffer | undefined): void;
+  /** For a batch that this node is about to send. */
+  causesOf?(items: readonly Buffer[]): Buffer | undefined;
   /** Called when items may have been lost. */
   gap(): void;
   /** Called when `Feed.hasListeners` changes. */
@@ -79,12 +81,13 @@ export class Feed {
     let built: Buffer | undefined;
     for (const [peer, listener] of this.#listeners) {
       if (!isFor(peer)) continue;
+      // Before the item is added: its causes are known only once its write is complete.
+      if (listener.bytes >= MESSAGE_BYTES) this.#send(peer, listener);
       built ??= item();
       if (built === undefined) listener.hasGap = true;
       else listener.items.push(built);
       listener.bytes += built?.length ?? 0;
-      if (listener.bytes >= MESSAGE_BYTES) this.#send(peer, listener);
-      else this.#sendSoon();
+      this.#sendSoon();
     }
   }
 
@@ -102,7 +105,14 @@ export class Feed {
     if (items.length === 0 && !hasGap) return;
     listener.items = [];
     listener.bytes = 0;
-    listener.hasGap = !this.#ports.send(to, { feed: this.#name, type: 'items', items, hasGap });
+    const causes = this.#reader.causesOf?.(items);
+    listener.hasGap = !this.#ports.send(to, {
+      feed: this.#name,
+      type: 'items',
+      items,
+      hasGap,
+      ...(causes && { causes }),
+    });
   }
 
   receive(from: Peer, message: FeedMessage): void {
@@ -114,7 +124,7 @@ export class Feed {
         return this.#polls.receive(from, message.id, undefined);
       case 'items':
         if (message.hasGap) this.#reader.gap();
-        for (const item of message.items) this.#reader.take(item);
+        this.#reader.take(message.items, from, message.causes);
     }
   }
 

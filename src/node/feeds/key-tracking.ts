@@ -2,14 +2,20 @@ import type { Peer } from '../../cluster/peers/peer.ts';
 import type { Connection, TrackingOptions } from '../../commands/core/connection.ts';
 import type { Tracking } from '../../commands/server-interfaces/clients.ts';
 import type { Database } from '../../keyspaces/database.ts';
+import type { OriginOf } from '../../keyspaces/keyspace-events.ts';
+import { totalLength } from '../../lib/sum.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
 import type { KeyWatcher } from '../../storage/observers.ts';
 import type { Cluster } from '../cluster.ts';
+import type { HeldMessages } from '../pubsub/held-messages.ts';
 import { Feed, type FeedPorts, type FeedSession } from './feed.ts';
 import { TrackingClients } from './tracking-clients.ts';
 
 export interface TrackingPorts extends FeedPorts {
   readonly workingMemory: WorkingMemory;
+  readonly held: HeldMessages;
+  readonly originOf: OriginOf;
   cluster(): Cluster | undefined;
 }
 
@@ -18,13 +24,17 @@ const FLUSH_INTERVAL_MS = 1_000;
 
 /** A feed item: database u8 · writer's id f64 · key. */
 const KEY_AT = 9;
+/** The memory overhead of a held item. */
+const ITEM_BYTES = 128;
+/** In `HeldMessages`. No publisher has this lane. */
+const LANE = -1;
 
 /**
  * Cluster-wide `CLIENT TRACKING`. Changes are reported by the replicas, not by the writer's node: a client that rereads
  * a key must either see the new value or get another invalidation.
  *
- * A node that holds a key observes changes in its own store. Other nodes are notified by every replica. Whenever either
- * may have failed, clients are told to flush their caches: when a link breaks, a feed has a gap or the ring changes,
+ * A node that holds a key observes changes in its own store. Other nodes are notified by every replica, and hold that
+ * until all replicas that they read from have the change. Whenever either may have failed, clients are told to flush their caches: when a link breaks, a feed has a gap or the ring changes,
  * and every second while this node lags.
  */
 export class KeyTracking implements Tracking {
@@ -43,8 +53,15 @@ export class KeyTracking implements Tracking {
     this.clients = new TrackingClients(sessions, ports.workingMemory);
     this.feed = new Feed('changes', ports, {
       isListening: () => this.clients.size > 0,
-      take: item =>
-        item.length >= KEY_AT && this.clients.changed(item[0]!, item.subarray(KEY_AT), item.readDoubleBE(1)),
+      take: (items, from, causes) => {
+        const invalidate = (): void => {
+          for (const item of items)
+            if (item.length >= KEY_AT) this.clients.changed(item[0]!, item.subarray(KEY_AT), item.readDoubleBE(1));
+        };
+        if (causes === undefined) invalidate();
+        else ports.held.add(from, LANE, causes, totalLength(items) + ITEM_BYTES * items.length, invalidate);
+      },
+      causesOf: items => this.#causesOf(items),
       gap: () => this.clients.changedAll(),
       listenersChanged: () => this.#watchIfWanted(),
     });
@@ -78,6 +95,15 @@ export class KeyTracking implements Tracking {
 
   hasClient(id: number): boolean {
     return this.#sessions.has(id);
+  }
+
+  #causesOf(items: readonly Buffer[]): Buffer | undefined {
+    if (!this.#ports.held.isInUse) return undefined;
+    const causes = [...Map.groupBy(items, item => item[0]!)].flatMap(([db, ofDb]) => {
+      const slots = new Set(ofDb.map(item => slotOf(item.subarray(KEY_AT))));
+      return this.#ports.originOf(db, [...slots])?.causesFor(this) ?? [];
+    });
+    return causes.length === 0 ? undefined : Buffer.concat(causes);
   }
 
   /** Stores report their changes only while some node needs them. */

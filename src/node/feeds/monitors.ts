@@ -22,7 +22,9 @@ export class Monitors implements Monitoring {
     this.#sessions = sessions;
     this.feed = new Feed('commands', ports, {
       isListening: () => this.#monitors.size > 0,
-      take: line => this.#deliver(line),
+      take: lines => {
+        for (const line of lines) this.#deliver(line);
+      },
       gap: () => {},
       listenersChanged: () => this.#update(),
     });

@@ -39,6 +39,6 @@ export class Backlog {
   }
 }
 
-export function sizeOf({ channel, payload }: Unsent): number {
-  return OVERHEAD_BYTES + channel.length + payload.length;
+export function sizeOf({ channel, payload, hold }: Unsent): number {
+  return OVERHEAD_BYTES + channel.length + payload.length + (hold?.causes.length ?? 0);
 }

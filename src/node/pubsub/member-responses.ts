@@ -25,10 +25,14 @@ export class MemberResponses<Response> {
     return this.#timeoutMs + Math.floor(this.#bytesInFlight / MIN_BYTES_PER_MS);
   }
 
-  /** @param send sends the request with this id, and returns false if it was certainly not sent. */
+  /**
+   * @param holdMs for how long a member may hold the request.
+   * @param send sends the request with this id, and returns false if it was certainly not sent.
+   */
   collect(
     members: readonly Peer[],
     bytes: number,
+    holdMs: number,
     send: (to: Peer, id: number) => boolean,
     done: (responses: readonly Response[]) => void,
   ): void {
@@ -38,7 +42,7 @@ export class MemberResponses<Response> {
     this.#polls.begin({
       members,
       send,
-      timeoutMs: this.timeoutMs,
+      timeoutMs: this.timeoutMs + holdMs,
       onResponse: response => void responses.push(response),
       isDone: awaited => {
         silent = awaited;

@@ -2,9 +2,10 @@ import type { Peer } from '../../cluster/peers/peer.ts';
 import type { PollPorts } from '../../cluster/peers/polls.ts';
 import { truncatedText } from '../../commands/core/arguments.ts';
 import { Census, type CensusQuery } from '../../commands/pubsub/census.ts';
-import type { Channels, SubscriptionKind } from '../../commands/pubsub/subscriptions.ts';
+import type { Channels, Origin, SubscriptionKind } from '../../commands/pubsub/subscriptions.ts';
+import { NODE_LANE } from '../../keyspaces/causes.ts';
 import { type Encoded, LONG_MESSAGE_BYTES, MessageType } from '../../keyspaces/wire/message-type.ts';
-import { type Publication, PubSubMessages } from '../../keyspaces/wire/pubsub-messages.ts';
+import { type Hold, type Publication, PubSubMessages } from '../../keyspaces/wire/pubsub-messages.ts';
 import { ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { sum } from '../../lib/sum.ts';
@@ -13,6 +14,7 @@ import type { ChannelSpace } from '../../protocol/redis/channel-space.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { Announcer } from './announcer.ts';
 import { Backlog, type Unsent } from './backlog.ts';
+import type { HeldMessages } from './held-messages.ts';
 import { Interest } from './interest.ts';
 import { MemberResponses } from './member-responses.ts';
 import { Message } from './message.ts';
@@ -25,6 +27,9 @@ export interface PubSubHost extends PollPorts {
   readonly workingMemory: WorkingMemory;
   /** How long a subscription or a publication waits for the other members' responses. */
   readonly timeoutMs: number;
+  readonly held: HeldMessages;
+  /** Whether commands publish keyspace events. */
+  hasEvents(): boolean;
   /** The members of the cluster, this node included. */
   peers(): readonly Peer[];
   /** See `Outbox.isDraining`. */
@@ -40,6 +45,8 @@ interface Member {
   /** The id of this node's stream of publications to the member, and the number of long ones in it. */
   stream: number;
   long: number;
+  /** As in `Origin.causesFor`. It is replaced whenever a publication may have been lost. */
+  receiver: object;
   readonly backlog: Backlog;
   readonly inbox: OrderedInbox;
 }
@@ -53,6 +60,8 @@ const LOG_INTERVAL_MS = 10_000;
  * Cluster-wide Pub/Sub. A node delivers each publication to its own subscribers, and sends it to every member that may
  * have others. Delivery is at most once: nothing is retransmitted. If the send queue to a member is full,
  * publications and their clients wait, unless the member has stopped reading.
+ *
+ * A publication with an `Origin` passes through `HeldMessages` on each node, and is counted once it is delivered.
  */
 export class PubSub implements Channels {
   readonly #host: PubSubHost;
@@ -130,33 +139,92 @@ export class PubSub implements Channels {
 
   // Publications
 
-  publish(space: ChannelSpace, channel: Buffer, payload: Buffer): void {
+  publish(space: ChannelSpace, channel: Buffer, payload: Buffer, given?: Origin): void {
     const publication = { space, channel, payload };
-    for (const peer of this.#interestedIn(channel)) this.#send(peer, publication);
-    this.#deliver(publication);
+    const origin = given && this.#host.held.isInUse ? given : undefined;
+    for (const peer of this.#interestedIn(channel)) this.#send(peer, publication, origin);
+    if (origin === undefined) this.#deliver(publication);
+    else this.#deliverOwn(publication, origin, () => {});
   }
 
-  publishAndCount(space: ChannelSpace, channel: Buffer, payload: Buffer, done: (receivers: number) => void): void {
+  publishAndCount(
+    space: ChannelSpace,
+    channel: Buffer,
+    payload: Buffer,
+    done: (receivers: number) => void,
+    origin?: Origin,
+  ): void {
     const publication = { space, channel, payload };
     const peers = this.#interestedIn(channel);
+    if (origin !== undefined && this.#host.held.isInUse) return this.#countHeld(publication, peers, origin, done);
     const local = this.#deliver(publication);
     if (peers.length === 0) return done(local);
-    const send = (to: Peer, id: number): boolean => this.#send(to, publication, id);
-    this.#receivers.collect(peers, payload.length, send, remote => done(local + sum(remote)));
+    const send = (to: Peer, id: number): boolean => this.#send(to, publication, undefined, id);
+    this.#receivers.collect(peers, payload.length, 0, send, remote => done(local + sum(remote)));
+  }
+
+  #countHeld(publication: Unsent, peers: readonly Peer[], origin: Origin, done: (receivers: number) => void): void {
+    const [local, remote] = whenBoth<number, readonly number[]>((here, others) => done(here + sum(others)));
+    const send = (to: Peer, id: number): boolean => this.#send(to, publication, origin, id);
+    this.#deliverOwn(publication, origin, local);
+    this.#receivers.collect(peers, publication.payload.length, this.#host.held.timeoutMs, send, remote);
+  }
+
+  #deliverOwn(publication: Unsent, origin: Origin, done: (receivers: number) => void): void {
+    if (this.#table.hasSubscriberOf(publication)) this.#hold(undefined, publication, this.#holdOf(origin, this), done);
+    else done(0);
+  }
+
+  /** While there are keyspace events, a connection shares their lane, so that its messages and its events stay in order. */
+  #holdOf(origin: Origin, receiver: object): Hold {
+    return { lane: this.#host.hasEvents() ? NODE_LANE : origin.lane, causes: origin.causesFor(receiver) };
+  }
+
+  /** Causes are held even without a subscriber, since the later messages of their lane do not repeat them. */
+  #hold(from: Peer | undefined, publication: Unsent, { lane, causes }: Hold, done: (receivers: number) => void): void {
+    const { held } = this.#host;
+    if (this.#table.hasSubscriberOf(publication)) {
+      const message = new Message(publication.space, publication.channel, publication.payload);
+      return held.add(from, lane, causes, message.byteLength, () => done(this.#table.deliver(message)));
+    }
+    if (causes.length > 0) held.add(from, lane, causes, 0, () => {});
+    done(0);
   }
 
   /** The longest time that the latest `publishAndCount` waits. */
   get countTimeoutMs(): number {
-    return this.#receivers.timeoutMs;
+    return this.#receivers.timeoutMs + this.#host.held.timeoutMs;
   }
 
-  /** As in `ScriptingHost`. Members that have announced that they have no subscribers are not asked. */
-  takeCensus(query: CensusQuery, done: (census: Census) => void): void {
+  /**
+   * As in `ScriptingHost`. Members that have announced that they have no subscribers are not asked.
+   *
+   * @param given makes each node hold the query like a message.
+   */
+  takeCensus(query: CensusQuery, done: (census: Census) => void, given?: Origin): void {
+    const { held } = this.#host;
+    const origin = given && held.isInUse ? given : undefined;
     const peers = this.#otherMembers()
       .filter(([peer, { interest }]) => peer.linked && !interest?.isEmpty)
       .map(([peer]) => peer);
-    const send = (to: Peer, id: number): boolean => this.#host.send(to, this.#messages.encodeCensusQuery(id, query));
-    this.#censuses.collect(peers, 0, send, remote => done(Census.of([this.#table, ...remote], query)));
+    const send = (to: Peer, id: number): boolean => {
+      const member = this.#memberOf(to);
+      const hold = origin && this.#holdOf(origin, member.receiver);
+      const isSent = this.#host.send(to, this.#messages.encodeCensusQuery(id, query, hold));
+      if (!isSent) member.receiver = {};
+      return isSent;
+    };
+    const [local, remote] = whenBoth<void, readonly Census[]>((_, others) =>
+      done(Census.of([this.#table, ...others], query)),
+    );
+    const hasSubscribers = sum(Object.values(this.counts)) > 0;
+    this.#afterHold(undefined, origin && hasSubscribers ? this.#holdOf(origin, this) : undefined, local);
+    this.#censuses.collect(peers, 0, origin ? held.timeoutMs : 0, send, remote);
+  }
+
+  #afterHold(from: Peer | undefined, hold: Hold | undefined, action: () => void): void {
+    if (hold === undefined) action();
+    else this.#host.held.add(from, hold.lane, hold.causes, 0, action);
   }
 
   /** Whether publications wait for a member. Clients must not add more until then. */
@@ -201,9 +269,11 @@ export class PubSub implements Channels {
         return this.#receivers.receive(from, id, receivers);
       }
       case MessageType.censusQuery: {
-        const { id, query } = this.#messages.decodeCensusQuery(this.#input);
+        const { id, query, hold } = this.#messages.decodeCensusQuery(this.#input);
         this.#announcer.onPublication(from);
-        return void this.#host.send(from, this.#messages.encodeCensus(id, Census.of([this.#table], query)));
+        return this.#afterHold(from, hold, () =>
+          this.#host.send(from, this.#messages.encodeCensus(id, Census.of([this.#table], query))),
+        );
       }
       case MessageType.census: {
         const { id, census } = this.#messages.decodeCensus(this.#input);
@@ -247,11 +317,17 @@ export class PubSub implements Channels {
   #receivePublication(from: Peer, publication: Publication, bytes: number): void {
     this.#announcer.onPublication(from);
     if (this.#memberOf(from).inbox.receive(publication, bytes > LONG_MESSAGE_BYTES)) return;
-    this.#logLoss('dropped a published message: too many are queued behind a long one', from);
-    this.#report(from, publication, 0);
+    this.#lost('dropped a published message: too many are queued behind a long one', from);
+    this.#report(from, publication.id, 0);
   }
 
-  #report(to: Peer, { id }: Publication, receivers: number): void {
+  #arrived(from: Peer, publication: Publication): void {
+    const { id, hold } = publication;
+    if (hold === undefined) this.#report(from, id, this.#deliver(publication));
+    else this.#hold(from, publication, hold, receivers => this.#report(from, id, receivers));
+  }
+
+  #report(to: Peer, id: number | undefined, receivers: number): void {
     if (id !== undefined) this.#host.send(to, this.#messages.encodeReceivers(id, receivers));
   }
 
@@ -271,13 +347,13 @@ export class PubSub implements Channels {
   }
 
   /** @returns false if the publication will certainly not be sent. */
-  #send(to: Peer, { space, channel, payload }: Unsent, id?: number): boolean {
-    const { backlog } = this.#memberOf(to);
-    const publication = { space, channel, payload, id };
+  #send(to: Peer, { space, channel, payload }: Unsent, origin: Origin | undefined, id?: number): boolean {
+    const { backlog, receiver } = this.#memberOf(to);
+    const publication = { space, channel, payload, id, hold: origin && this.#holdOf(origin, receiver) };
     if (backlog.isEmpty && this.#offer(to, publication)) return true;
     const isKept = this.#host.isDraining?.(to) === true && backlog.add(publication);
     if (isKept) this.#backlogged.add(to);
-    else this.#logLoss(QUEUE_IS_FULL, to);
+    else this.#lost(QUEUE_IS_FULL, to);
     return isKept;
   }
 
@@ -286,16 +362,16 @@ export class PubSub implements Channels {
     backlog.drain(publication => this.#offer(to, publication));
     if (!backlog.isEmpty && !this.#host.isDraining?.(to)) {
       backlog.drain(() => true);
-      this.#logLoss(QUEUE_IS_FULL, to);
+      this.#lost(QUEUE_IS_FULL, to);
     }
     if (backlog.isEmpty) this.#backlogged.delete(to);
   }
 
   /** @returns false if the send queue is full. */
-  #offer(to: Peer, { space, channel, payload, id }: Unsent): boolean {
+  #offer(to: Peer, { space, channel, payload, id, hold }: Unsent): boolean {
     const member = this.#memberOf(to);
     const { stream, long: longBefore } = member;
-    const message = this.#messages.encodePublish({ space, channel, payload, stream, longBefore, id });
+    const message = this.#messages.encodePublish({ space, channel, payload, stream, longBefore, id, hold });
     const bytes = message.head.length + (message.body?.length ?? 0);
     const isSent = this.#host.send(to, message);
     if (isSent && bytes > LONG_MESSAGE_BYTES) member.long++;
@@ -319,8 +395,8 @@ export class PubSub implements Channels {
   #memberOf(peer: Peer): Member {
     let member = this.#members.get(peer);
     if (member === undefined) {
-      const inbox = new OrderedInbox(publication => this.#report(peer, publication, this.#deliver(publication)));
-      member = { interest: undefined, stream: 0, long: 0, backlog: new Backlog(), inbox };
+      const inbox = new OrderedInbox(publication => this.#arrived(peer, publication));
+      member = { interest: undefined, stream: 0, long: 0, receiver: {}, backlog: new Backlog(), inbox };
       this.#members.set(peer, member);
     }
     return member;
@@ -330,12 +406,25 @@ export class PubSub implements Channels {
     this.#lastStream = Math.max(this.#lastStream + 1, Math.floor(this.#host.clock.wallMs()));
     member.stream = this.#lastStream;
     member.long = 0;
+    member.receiver = {};
   }
 
-  #logLoss(event: string, peer: Peer): void {
+  #lost(event: string, peer: Peer): void {
+    this.#memberOf(peer).receiver = {};
     const nowMs = this.#host.clock.monotonicMs();
     if (nowMs < this.#nextLogMs) return;
     this.#nextLogMs = nowMs + LOG_INTERVAL_MS;
     this.#host.log.warn(event, { peer: peer.name });
   }
+}
+
+/** Two callbacks. Once each has been called, `done` gets their arguments. */
+function whenBoth<A, B>(done: (a: A, b: B) => void): readonly [(a: A) => void, (b: B) => void] {
+  const results: [A?, B?] = [];
+  let left = 2;
+  const take = (index: 0 | 1) => (result: A | B) => {
+    results[index] = result as A & B;
+    if (--left === 0) done(...(results as [A, B]));
+  };
+  return [take(0), take(1)];
 }

@@ -81,7 +81,7 @@ export class ClientConnection implements Connection {
     this.address = socket.address;
     this.localAddress = socket.localAddress;
     this.replicaPort = socket.replicaPort;
-    this.selected = new SelectedKeyspace(keyspaces, initial.db);
+    this.selected = new SelectedKeyspace(keyspaces, initial.db, socket.id);
     this.user = initial.user;
     this.authenticated = initial.user.rules.admits([]);
     this.isSentinel = socket.isSentinel === true;

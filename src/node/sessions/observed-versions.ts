@@ -1,3 +1,5 @@
+import type { Origin } from '../../commands/pubsub/subscriptions.ts';
+import { NO_CAUSES } from '../../keyspaces/causes.ts';
 import type { Database } from '../../keyspaces/database.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
@@ -17,12 +19,18 @@ export interface KeyspaceDirectory {
 }
 
 /** The versions that a client session has observed in each database. A database's state is created on first use. */
-export class ObservedVersions {
+export class ObservedVersions implements Origin {
+  readonly lane: number;
+  /** Counts the session's writes to databases with a state, and its tokens. Only these give a message new causes. */
+  writes = 0;
   readonly #keyspaces: KeyspaceDirectory;
   /** By database number. */
   #states: (SessionState | undefined)[] = [];
+  /** `writes` at the last message to each receiver. */
+  #told: WeakMap<object, number> | undefined;
 
-  constructor(keyspaces: KeyspaceDirectory) {
+  constructor(keyspaces: KeyspaceDirectory, clientId = 0) {
+    this.lane = clientId;
     this.#keyspaces = keyspaces;
   }
 
@@ -34,6 +42,13 @@ export class ObservedVersions {
 
   clear(): void {
     this.#states = [];
+  }
+
+  causesFor(receiver: object): Buffer {
+    this.#told ??= new WeakMap();
+    if (this.#told.get(receiver) === this.writes) return NO_CAUSES;
+    this.#told.set(receiver, this.writes);
+    return Buffer.concat(this.#states.flatMap(state => state?.causesFor(receiver) ?? []));
   }
 
   /** Calls back once with a token for everything the session has observed; undefined before the bootstrap. */
@@ -67,6 +82,7 @@ export class ObservedVersions {
     const decoded = this.#keyspaces.tokens?.decode(token);
     if (decoded === undefined) return UNKNOWN;
     if (decoded.epoch > this.#keyspaces.epoch) return STALE_RING;
+    this.writes++;
     try {
       for (const [db, part] of decoded.parts) {
         const database = this.#keyspaces.get(db);

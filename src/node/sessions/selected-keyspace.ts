@@ -32,9 +32,9 @@ export class SelectedKeyspace implements KeyspaceSelection {
   #minCopies: number | undefined;
   #minDurability: DurabilityMode | undefined;
 
-  constructor(keyspaces: KeyspaceDirectory, initialDb: number) {
+  constructor(keyspaces: KeyspaceDirectory, initialDb: number, clientId?: number) {
     this.#keyspaces = keyspaces;
-    this.#observed = new ObservedVersions(keyspaces);
+    this.#observed = new ObservedVersions(keyspaces, clientId);
     this.initialDb = this.db = initialDb;
     this.firstDb = keyspaces.firstOf(initialDb)!;
   }
@@ -86,6 +86,10 @@ export class SelectedKeyspace implements KeyspaceSelection {
     return this.#sessionState;
   }
 
+  get origin(): ObservedVersions | undefined {
+    return this.#observed.writes > 0 ? this.#observed : undefined;
+  }
+
   saveSession(done: (token: string) => void): void {
     this.#observed.save(token => {
       assert(token !== undefined, 'Cannot save a session: there is no cluster yet');
@@ -131,9 +135,10 @@ export class SelectedKeyspace implements KeyspaceSelection {
     this.#database = undefined;
   }
 
-  /** Call this before each write, for `WAIT` and `WAITAOF`. */
+  /** Call this before each write, for `WAIT`, `WAITAOF` and `origin`. */
   willWrite(): void {
     const durability = this.database?.policy.durability;
+    if (this.#sessionState !== undefined) this.#observed.writes++;
     this.#minCopies = Math.min(this.#copies, this.#minCopies ?? this.#copies);
     if (durability === 'none' || (this.#minDurability ?? 'sync') === 'sync') this.#minDurability = durability;
   }

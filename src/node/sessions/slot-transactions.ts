@@ -3,7 +3,7 @@ import type { Caller } from '../../commands/core/caller.ts';
 import { CROSS_SLOT, needsStrong } from '../../commands/core/errors.ts';
 import type { SlotTransaction, Transaction } from '../../commands/core/key-operation.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import type { CensusQuery } from '../../commands/pubsub/census.ts';
+import type { Census, CensusQuery } from '../../commands/pubsub/census.ts';
 import { MAX_KEYS_OF_TRANSACTION, tooLittleMemory } from '../../keyspaces/crdt/limits.ts';
 import { bytesOf } from '../../keyspaces/strong-request.ts';
 import { TOO_LARGE_TO_BE_ATOMIC, TOO_MANY_DECLARED_KEYS } from '../../keyspaces/transactions/limit-errors.ts';
@@ -39,6 +39,8 @@ const SOURCE_COMMANDS: Readonly<Record<string, Buffer>> = {
   evalsha_ro: Buffer.from('eval_ro'),
 };
 
+const NO_CHANNELS: CensusQuery = { maxBytes: 0, channels: [], listsZeros: false };
+
 export interface SessionParts {
   readonly connection: ClientConnection;
   readonly replies: ReplyQueue;
@@ -60,6 +62,8 @@ export class SlotTransactions {
   readonly #environment: SessionEnvironment;
   readonly #parts: SessionParts;
   #isPublishing = false;
+  /** `ObservedVersions.writes` at the last census. */
+  #countedWrites = 0;
 
   constructor(environment: SessionEnvironment, parts: SessionParts) {
     this.#environment = environment;
@@ -79,6 +83,19 @@ export class SlotTransactions {
   /** Whether this is a script that may publish. It must wait for the replies to all earlier commands. */
   mayPublish(command: RegisteredCommand, args: readonly Buffer[]): boolean {
     return command.isOnScripts && this.#transactions?.censusQueryOf([args]) !== undefined;
+  }
+
+  /**
+   * Whether a script or `EXEC` in a strong keyspace must wait, because its messages could overtake the connection's
+   * writes to other keyspaces. It begins the census that ends the wait.
+   */
+  awaitsSubscribers(command: RegisteredCommand): boolean {
+    const { connection, keys } = this.#parts;
+    const { strong, origin } = connection.selected;
+    if (strong === undefined || origin === undefined || origin.writes === this.#countedWrites) return false;
+    if (!command.isOnScripts && command.fullName !== 'exec') return false;
+    if (!keys.hasInFlight) keys.runSteps([0], true, (_, end) => this.#takeCensus(NO_CHANNELS, end));
+    return keys.hasInFlight;
   }
 
   /** Runs a command that exists only as a transaction. */
@@ -235,17 +252,27 @@ export class SlotTransactions {
   /** Counts the subscribers for a transaction's scripts, and then starts it. */
   #startPublishing(transaction: Transaction, settings: Settings, query: CensusQuery, done: Done): void {
     const [key] = transaction.keys;
+    const { origin } = this.#parts.connection.selected;
     this.#isPublishing = true;
     // A script that declares no key may access any slot.
     this.#parts.keys.runSteps([key === undefined ? 0 : slotOf(key)], key === undefined, (run, end) =>
-      this.#environment.pubsub.takeCensus(query, census =>
+      this.#takeCensus(query, census =>
         this.#start({ ...transaction, census }, settings, run, outcome => {
           this.#isPublishing = false;
+          // The census has counted this write before it was made.
+          if (origin !== undefined) origin.writes++;
           done(outcome);
           end();
         }),
       ),
     );
+  }
+
+  /** The subscribers' nodes respond once they have the connection's writes, so its script's messages need not name those. */
+  #takeCensus(query: CensusQuery, done: (census: Census) => void): void {
+    const { origin } = this.#parts.connection.selected;
+    this.#countedWrites = origin?.writes ?? 0;
+    this.#environment.pubsub.takeCensus(query, done, origin);
   }
 
   #start(

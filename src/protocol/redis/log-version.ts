@@ -82,6 +82,7 @@ export const SINCE = {
 
   // After Coterie 0.8.0
   firstOwnerByDefault: 8, // Of eventual keyspaces. Nodes of 0.8.0 default to `coordinator: any`.
+  causes: 8, // A publication, a census query and invalidations name the writes that they must not overtake.
   forwardedRuns: 8, // A forward has its sender's clock, and may have several operations, with deadlines.
   batchedCollections: 8, // A batched read can confirm the digest of a collection.
   lineages: 8, // Nodes exchange the `Lineage` of their stores.

@@ -150,7 +150,7 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
   'session forward': () => forward.encodeForward({ id: 7, actor: n1, epoch: 1, operations: [get], afterStamp: 8192 }),
   'session reply': () => forward.encodeReply({ id: 7, outcomes: [written] }, 0, [seen]),
   'vector query': () =>
-    layouts.encode(VectorQuery, { id: 7, db: 0, isStopping: false, slots: [{ slot, vector: seen }] }),
+    layouts.encode(VectorQuery, { id: 7, db: 0, purpose: 'proof', slots: [{ slot, vector: seen }] }),
   'vector reply': () =>
     layouts.encode(VectorReply, { id: 7, holder: dot, slots: [{ missing: [], mayBeLost: false, state: 'complete' }] }),
   'forward of a call': () =>

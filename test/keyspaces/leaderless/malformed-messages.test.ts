@@ -242,7 +242,7 @@ const samples = (): readonly Buffer[] => {
       }),
     () => layouts.out.encode(CompareFields, { id: 1, epoch: 1, db: 1, key: KEY, digests: [[1, 2]] }),
     () => layouts.out.encode(DifferingFields, { id: 1, buckets: [3], fields: [{ name: KEY, digest: [1, 2] }] }),
-    () => layouts.out.encode(VectorQuery, { id: 1, db: 1, isStopping: false, slots: [{ slot, vector }] }),
+    () => layouts.out.encode(VectorQuery, { id: 1, db: 1, purpose: 'proof', slots: [{ slot, vector }] }),
     () =>
       layouts.out.encode(VectorReply, {
         id: 1,

@@ -17,9 +17,10 @@ import {
 } from '../../../storage/records/slot-vector.ts';
 import type { SessionState } from '../../session-state.ts';
 import { decodeToken, encodeToken } from '../../wire/former-sessions.ts';
-import { TokenPart, type VectorOfSlot } from '../../wire/session-messages.ts';
+import { encodeSlotCauses, TokenPart, type VectorOfSlot } from '../../wire/session-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
+import { SlotJournal } from './slot-journal.ts';
 import type { Answers, VectorQueries } from './vector-queries.ts';
 import { type Answer, LOST } from './witness-search.ts';
 
@@ -46,6 +47,8 @@ export class LeaderlessSession implements SessionState {
   /** By slot, or `EVERY_SLOT`. The latest comes last. */
   readonly #vectors = new Map<number, SlotVector>();
   #isCompacting = false;
+  /** Undefined until the session publishes. */
+  #journal: SlotJournal | undefined;
 
   constructor(context: ReplicationContext, keyspace: Keyspace, queries: VectorQueries) {
     this.#context = context;
@@ -57,6 +60,7 @@ export class LeaderlessSession implements SessionState {
   servedHere(slot: number): void {
     this.#served ??= new SlotSet();
     this.#served.add(slot);
+    this.#journal?.add(slot);
   }
 
   /** Whether this node, an owner of the slot, has all that the session has seen of it. It then counts as served. */
@@ -138,6 +142,7 @@ export class LeaderlessSession implements SessionState {
     const joined = joinSlotVectors(this.#vectors.get(slot) ?? NO_ENTRIES, vector);
     this.#vectors.delete(slot);
     if (joined.length > 0) this.#vectors.set(slot, joined);
+    this.#journal?.add(slot);
     return joined;
   }
 
@@ -160,7 +165,7 @@ export class LeaderlessSession implements SessionState {
     if (this.#isUpgrading)
       return replaceWith(requests.filter(({ slot }, i) => slot === EVERY_SLOT || i >= requests.length - maxSlots));
     const isAsked = ({ isRemote }: Peer): boolean => !isRemote || requests.length > maxSlots;
-    this.#queries.poll(this.#keyspace, requests, isAsked, answers =>
+    this.#queries.poll(this.#keyspace, requests, 'proof', isAsked, answers =>
       replaceWith(this.#compacted(requests, answers, maxSlots)),
     );
   }
@@ -225,6 +230,17 @@ export class LeaderlessSession implements SessionState {
         ? codec.decode(TokenPart, readerOf(part, 1))
         : decodeToken(readerOf(part), codec.records, stamps.last);
     for (const { slot, vector } of slots) this.#add(slot, vector);
+  }
+
+  causesFor(receiver: object): Buffer {
+    const { vectors, db } = this.#keyspace;
+    this.#journal ??= new SlotJournal();
+    const slots = this.#journal.take(receiver) ?? [...(this.#served?.toArray() ?? []), ...this.#vectors.keys()];
+    const causes = [...new Set(slots)].map(slot => {
+      const here = slot !== EVERY_SLOT && this.#served?.has(slot) ? vectors.of(slot) : NO_ENTRIES;
+      return { slot, vector: joinSlotVectors(here, this.#vectors.get(slot) ?? NO_ENTRIES) };
+    });
+    return encodeSlotCauses(this.#context.codec, db, [...causes, { slot: EVERY_SLOT, vector: vectors.of(EVERY_SLOT) }]);
   }
 
   #list(): readonly VectorOfSlot[] {

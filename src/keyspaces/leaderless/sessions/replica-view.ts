@@ -10,6 +10,7 @@ import type { RecordReplica } from '../../record-replica.ts';
 export interface NodeView extends Pick<EngineHost, 'actors' | 'clock' | 'clusterVersion' | 'processes' | 'stamps'> {
   readonly self: ActorIndex;
   readonly here: Peer;
+  readonly peers: readonly Peer[];
   readonly epoch: number;
   readonly isSettled: boolean;
 }
@@ -21,6 +22,7 @@ export interface ReplicaView extends Pick<RecordReplica, 'store' | 'collections'
   readonly mayHaveUnownedRecords: SlotSet;
   readonly hasSessions: boolean;
   readonly hasLostData: boolean;
+  readonly defersToPeers: boolean;
   canReadLocally(slot: number): boolean;
   maxStamp(slot: number, key: Uint8Array): Stamp;
 }

@@ -163,6 +163,22 @@ export class SlotVectors {
   }
 
   /**
+   * The missing entries for which a message waits. It does not wait for a replica that serves no read of the slot, nor
+   * for records that no connected owner can supply.
+   */
+  awaitedOf(slot: number, vector: SlotVector): SlotVector {
+    if (slot !== EVERY_SLOT && !this.serves(slot)) return NO_ENTRIES;
+    return this.missingOf(slot, vector).filter(entry => this.marks.sourcesOf(entry, slot).length > 0);
+  }
+
+  /** Whether this node reads the slot from its own replica. */
+  serves(slot: number): boolean {
+    const { placement, defersToPeers } = this.#keyspace;
+    const ownsAll = placement.replicaCount >= this.#context.peers.length;
+    return this.#isComplete(slot) && !defersToPeers && (slot !== EVERY_SLOT || ownsAll);
+  }
+
+  /**
    * Like `missingOf`. During an upgrade from 0.8.0 an entry may be a key's version, which that key's timestamp proves.
    */
   missingFor(operation: KeyOperation, vector: SlotVector): SlotVector {

@@ -83,6 +83,21 @@ export class SyncMarks {
     return !this.#keyspace.placement.writersOf(slot).some(({ name }) => name === node);
   }
 
+  /**
+   * The connected owners from which a round may still bring the entry's records: its own node, or else those that have
+   * not been merged since the records were in flight.
+   */
+  sourcesOf({ actor, stamp }: VectorEntry, slot: number): readonly Peer[] {
+    const { placement } = this.#keyspace;
+    const sources = (slot === EVERY_SLOT ? [...this.#owners.keys()] : placement.replicasOf(slot)).filter(peer => {
+      const mark = this.#owners.get(peer)?.mark;
+      const isMerged = mark !== undefined && this.markOf(mark.actor, slot) > stamp + IN_FLIGHT;
+      return !peer.isSelf && peer.isConnected && !peer.rebuilding && !isMerged;
+    });
+    const own = sources.find(({ name }) => name === nodeOfActor(this.#context.actors.nameOf(actor)));
+    return own === undefined ? sources : [own];
+  }
+
   /** The floor that the rounds of this epoch give. */
   get #lowestFloor(): Stamp {
     return Math.min(...this.#owners.values().map(({ floor }) => floor));

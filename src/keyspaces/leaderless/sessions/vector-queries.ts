@@ -5,7 +5,13 @@ import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { OutcomeSink } from '../../../storage/operations/outcome.ts';
 import { EVERY_SLOT } from '../../../storage/records/slot-vector.ts';
 import { firstOperationId } from '../../operation-id.ts';
-import { type Coverage, type VectorOfSlot, VectorQuery, VectorReply } from '../../wire/session-messages.ts';
+import {
+  type Coverage,
+  type QueryPurpose,
+  type VectorOfSlot,
+  VectorQuery,
+  VectorReply,
+} from '../../wire/session-messages.ts';
 import type { AntiEntropy } from '../anti-entropy/anti-entropy.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/replication-context.ts';
@@ -59,7 +65,8 @@ export class VectorQueries {
       timeoutMs: limits.sessionTimeoutMs,
       resendMs: limits.resendAfterMs,
       send: (peer, id) => {
-        if (this.#context.clusterVersion() >= SINCE.slotVectors) return this.#send(peer, id, keyspace, [request]);
+        if (this.#context.clusterVersion() >= SINCE.slotVectors)
+          return this.#send(peer, id, keyspace, [request], 'proof');
         search.presumeAnswerOf(peer);
         return true;
       },
@@ -83,6 +90,7 @@ export class VectorQueries {
   poll(
     keyspace: Keyspace,
     requests: readonly VectorOfSlot[],
+    purpose: QueryPurpose,
     isAsked: (peer: Peer) => boolean,
     done: (answers: readonly Answers[]) => void,
   ): void {
@@ -97,12 +105,12 @@ export class VectorQueries {
     const onResponse = ({ holder, slots }: Omit<VectorReply, 'id'>, from: Peer): void => {
       for (const [at, i] of indexesOf(from).entries()) answers[i]!.set(from, slots[at] && { ...slots[at], holder });
     };
-    onResponse(this.#coverageOf(keyspace, requestsTo(here)), here);
+    onResponse(this.#coverageOf(keyspace, requestsTo(here), purpose), here);
     const owners = new Set(answers.flatMap(each => [...each.keys()]));
     this.#polls.begin({
       ...awaitReachable(limits.requestTimeoutMs / 2),
       members: [...owners].filter(peer => !peer.isSelf && peer.isResponsive && isAsked(peer)),
-      send: (peer, id) => this.#send(peer, id, keyspace, requestsTo(peer)),
+      send: (peer, id) => this.#send(peer, id, keyspace, requestsTo(peer), purpose),
       onResponse,
       done: () => done(answers),
     });
@@ -126,7 +134,7 @@ export class VectorQueries {
         members: [...keyspace.placement.sharedSlots().keys()].filter(peer => peer.isAwaited),
         timeoutMs: HAND_OVER_MS,
         resendMs: limits.resendAfterMs,
-        send: (peer, id) => this.#send(peer, id, keyspace, [{ slot: EVERY_SLOT, vector: [holdings] }]),
+        send: (peer, id) => this.#send(peer, id, keyspace, [{ slot: EVERY_SLOT, vector: [holdings] }], 'merge'),
         isComplete: ({ slots }) => slots[0]?.missing.length === 0,
         isDone: awaited => !awaited.some(({ isAwaited }) => isAwaited),
         done: () => left.delete(keyspace),
@@ -135,24 +143,31 @@ export class VectorQueries {
     return left.size > 0;
   }
 
-  #send(to: Peer, id: number, { db }: Keyspace, slots: readonly VectorOfSlot[]): boolean {
-    const isStopping = this.#handingOver !== undefined;
-    return this.#context.send(to, this.#context.codec.encode(VectorQuery, { id, db, isStopping, slots }));
+  #send(to: Peer, id: number, { db }: Keyspace, slots: readonly VectorOfSlot[], purpose: QueryPurpose): boolean {
+    return this.#context.send(to, this.#context.codec.encode(VectorQuery, { id, db, purpose, slots }));
   }
 
-  onQuery(from: Peer, { id, db, isStopping, slots }: VectorQuery): void {
+  onQuery(from: Peer, { id, db, purpose, slots }: VectorQuery): void {
     const { keyspaces, codec, send } = this.#context;
     const keyspace = keyspaces.get(db);
     if (keyspace === undefined) return;
-    const coverage = this.#coverageOf(keyspace, slots);
-    if (isStopping && coverage.slots[0]?.missing.length) this.#antiEntropy.requestRound(keyspace, from);
-    send(from, codec.encode(VectorReply, { id, ...coverage }));
+    if (purpose === 'merge') this.mergeAwaited(keyspace, slots);
+    send(from, codec.encode(VectorReply, { id, ...this.#coverageOf(keyspace, slots, purpose) }));
   }
 
-  #coverageOf(keyspace: Keyspace, requests: readonly VectorOfSlot[]): Omit<VectorReply, 'id'> {
+  /** Opens rounds of anti-entropy with the owners that may have what this replica lacks of the vectors. */
+  mergeAwaited(keyspace: Keyspace, requests: readonly VectorOfSlot[]): void {
+    const { vectors } = keyspace;
+    const sources = requests.flatMap(({ slot, vector }) =>
+      vectors.awaitedOf(slot, vector).flatMap(entry => vectors.marks.sourcesOf(entry, slot)),
+    );
+    for (const peer of new Set(sources)) this.#antiEntropy.requestRound(keyspace, peer);
+  }
+
+  #coverageOf(keyspace: Keyspace, requests: readonly VectorOfSlot[], purpose: QueryPurpose): Omit<VectorReply, 'id'> {
     const { vectors, placement, store } = keyspace;
     const slots = requests.map(({ slot, vector }): Coverage => {
-      const missing = vectors.missingOf(slot, vector);
+      const missing = purpose === 'proof' ? vectors.missingOf(slot, vector) : vectors.awaitedOf(slot, vector);
       const isEmpty = !placement.ownsSlot(slot) && !store.slots.has(slot);
       const state = keyspace.canReadLocally(slot) ? 'complete' : isEmpty ? 'empty' : 'incomplete';
       return { missing, mayBeLost: missing.some(entry => vectors.marks.mayBeLost(entry)), state };
