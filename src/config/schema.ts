@@ -283,7 +283,7 @@ const clients = {
   'session-timeout': setting(
     duration('0ms', '60s'),
     '1s',
-    'How long a command may wait for a version that its client has seen before, on this or another connection. After that it fails with STALE.',
+    'How long a command may wait for a version that its client has seen before, on this or another connection. After that it fails with STALE. A published message waits as long for the writes that it announces.',
   ),
   'redelivery-window': setting(
     duration('100ms', '1h', true),

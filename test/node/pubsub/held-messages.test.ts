@@ -1,8 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { NO_CAUSES } from '../../../src/keyspaces/causes.ts';
 import { SlotJournal } from '../../../src/keyspaces/leaderless/sessions/slot-journal.ts';
-import { SlotVectors } from '../../../src/keyspaces/leaderless/sessions/slot-vectors.ts';
-import { SyncMarks } from '../../../src/keyspaces/leaderless/sessions/sync-marks.ts';
 import { VectorQueries } from '../../../src/keyspaces/leaderless/sessions/vector-queries.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { PubSubMessages } from '../../../src/keyspaces/wire/pubsub-messages.ts';
@@ -61,16 +59,15 @@ function clientOf(nodes: Nodes, name: string, ...lines: readonly string[]): Clie
 }
 
 /**
- * Sends the lines while writes take 300 ms to reach the slow nodes. As soon as the subscriber has something, another
+ * Sends the lines, and releases the delayed writes after 300 ms. As soon as the subscriber has something, another
  * connection to its node reads `k`.
  */
 function readAfterMessage(
   nodes: Nodes,
-  slow: readonly string[],
+  release: () => void,
   [publisher, lines]: readonly [Client, readonly string[]],
   [subscriber, reader]: readonly [Client, Client],
 ): string {
-  const release = delayWritesTo(nodes, ...slow);
   for (let ms = 0, begun = 0; ms < 900; ms += 20) {
     if (ms === 300) release();
     begun += publisher.sendTogether(lines.slice(begun));
@@ -92,7 +89,6 @@ const ANNOUNCEMENTS: Readonly<Record<string, readonly [subscription: string, ...
   'PUBLISH after one on the same slot': ['SUBSCRIBE c', 'SET k new', 'PUBLISH {c}d m', 'PUBLISH c m'],
   'PUBLISH after a script that has published': [
     'SUBSCRIBE c',
-    'SET {k}other 1',
     `EVAL "redis.call('SET', KEYS[1], 'new') redis.call('PUBLISH', 'd', 'm')" 1 k`,
     'PUBLISH c m',
   ],
@@ -112,11 +108,14 @@ const ANNOUNCEMENTS: Readonly<Record<string, readonly [subscription: string, ...
   ],
 };
 
-function readAtOwner(db: number, announcement: string): string {
+function readAtOwner(db: number, announcement: string, hasPublished = false): string {
   const { nodes, second, third } = withRoles();
   const [subscription, ...lines] = ANNOUNCEMENTS[announcement]!;
   const clients = [nodes.client(third, subscription), nodes.at(third, db)] as const;
-  return readAfterMessage(nodes, [third], [nodes.at(second, db), lines], clients);
+  const publisher = nodes.at(second, db);
+  if (hasPublished) publisher.pipeline(['SET k old', 'PUBLISH c earlier']);
+  clients[0].received();
+  return readAfterMessage(nodes, delayWritesTo(nodes, third), [publisher, lines], clients);
 }
 
 /** The subscriber's node forwards reads. The publisher's owns the key neither, and may be the same. */
@@ -131,7 +130,12 @@ function readAtOtherNode(subscription: readonly string[], lines: readonly string
     const isForward = [MessageType.forward, MessageType.sessionForward].includes(envelope.bytes[0] as 5);
     return (isForward && isRead && envelope.to === first) || lost(envelope);
   };
-  return readAfterMessage(nodes, [second, third], [nodes.client(isPublisherHere ? here : there), lines], clients);
+  return readAfterMessage(
+    nodes,
+    delayWritesTo(nodes, second, third),
+    [nodes.client(isPublisherHere ? here : there), lines],
+    clients,
+  );
 }
 
 const TRACKING = ['HELLO 3', 'CLIENT TRACKING ON BCAST'];
@@ -147,13 +151,20 @@ function readInOtherRegion(db: number): string {
   nodes.roundTripMs = 40;
   const { lost } = nodes;
   nodes.lost = envelope => (envelope.from === relayName && envelope.bytes[0] !== 0) || lost(envelope);
-  return readAfterMessage(nodes, [], [publisher, SET_AND_PUBLISH], clients);
+  return readAfterMessage(nodes, () => {}, [publisher, SET_AND_PUBLISH], clients);
 }
 
 describe('A subscriber reads the announced write through its node', SLOW, () => {
   it.each(Object.keys(ANNOUNCEMENTS).flatMap(name => [[name, 0] as const, [name, 2] as const]))(
     'after %s, in database %d',
     (announcement, db) => expect(readAtOwner(db, announcement)).toBe('new'),
+  );
+
+  it.each(['PUBLISH', 'PUBLISH after a script that has published'])(
+    'after %s, if it is not the first',
+    announcement => {
+      expect([0, 2].map(db => readAtOwner(db, announcement, true))).toEqual(['new', 'new']);
+    },
   );
 
   it.each([
@@ -175,8 +186,7 @@ describe('A subscriber reads the announced write through its node', SLOW, () => 
     const release = delayWritesTo(nodes, third);
     const token = tokenOf(nodes.client(first, `SELECT ${db}`, 'SET k new'));
     const lines = [`COTERIE SESSION ${token}`, 'PUBLISH c m'];
-    expect(readAfterMessage(nodes, [third], [nodes.client(second), lines], clients)).toBe('new');
-    release();
+    expect(readAfterMessage(nodes, release, [nodes.client(second), lines], clients)).toBe('new');
   });
 
   it('if thousands of other writes have followed it since the last message', () => {
@@ -209,15 +219,15 @@ describe('That read finds the old value with a planted bug', SLOW, () => {
   });
 
   it('a node does not query the owners', () => {
-    plant(SlotVectors.prototype, 'serves', { value: () => true });
-    plant(SyncMarks.prototype, 'sourcesOf', { value: () => [] });
+    const value: VectorQueries['poll'] = (_, requests, _purpose, _isAsked, done) => done(requests.map(() => new Map()));
+    plant(VectorQueries.prototype, 'poll', { value });
     expect(readAtOtherNode(['SUBSCRIBE c'], SET_AND_PUBLISH)).toBe('old');
     expect(readAtOtherNode(TRACKING, ['SET k new'])).toBe('old');
   });
 
   it('a journal omits what is new', () => {
     plant(SlotJournal.prototype, 'add', { value: () => {} });
-    expect(readAtOwner(0, 'PUBLISH after a script that has published')).toBe('old');
+    expect(readAtOwner(0, 'PUBLISH', true)).toBe('old');
   });
 
   it('a node only waits, so the message is late', () => {
@@ -229,13 +239,14 @@ describe('That read finds the old value with a planted bug', SLOW, () => {
 /** A subscriber on a node that gets no writes, and a publisher whose message `1` is held there. */
 function withHeldMessage() {
   const { nodes, first, third } = withRoles();
+  const { usedBytes } = nodes.node(third).workingMemory;
   const subscriber = nodes.client(third, 'SUBSCRIBE c');
   const release = delayWritesTo(nodes, third);
   const publisher = nodes.client(first, 'SET k new');
   publisher.send('PUBLISH c 1');
   nodes.settle();
   const payloads = (): string => plain(subscriber.received()).replaceAll('message c ', '');
-  return { nodes, first, third, subscriber, publisher, release, payloads };
+  return { nodes, first, third, subscriber, publisher, release, payloads, usedBytes };
 }
 
 describe('A held message', SLOW, () => {
@@ -265,34 +276,35 @@ describe('A held message', SLOW, () => {
   });
 
   it('is delivered early and in order if too much is held, without a loss', () => {
-    const { nodes, third, subscriber, publisher, release } = withHeldMessage();
+    const { nodes, first, third, subscriber, publisher } = withHeldMessage();
     const { workingMemory } = nodes.node(third);
     const received: string[] = [];
     let mostBytes = 0;
     for (let n = 2; n <= 40; n++) {
       const payload = Buffer.alloc(4 << 20, '.').fill(`${n} `, 0, `${n} `.length);
-      publisher.session.execute([Buffer.from('PUBLISH'), Buffer.from('c'), payload]);
+      // Like a script's messages. `PUBLISH` would wait for its replies.
+      nodes
+        .node(first)
+        .pubsub.publish('channel', Buffer.from('c'), payload, publisher.session.connection.selected.origin);
       nodes.settle();
       received.push(...(plain(subscriber.received()).match(/\d+/g) ?? []));
       mostBytes = Math.max(mostBytes, workingMemory.usedBytes);
     }
     expect(mostBytes).toBeGreaterThan(56 << 20);
     expect(mostBytes).toBeLessThan(65 << 20);
-    release();
-    received.push(...plain(subscriber.received()).match(/\d+/g)!);
     expect(received).toEqual(Array.from({ length: 40 }, (_, i) => `${i + 1}`));
     expect(nodes.logged).toContain(`${third}: ${WARNING}: too many are held`);
   });
 
   it('outlives its publisher, and leaves nothing behind if its subscriber goes', () => {
-    const { nodes, first, third, subscriber, publisher, release } = withHeldMessage();
+    const { nodes, first, third, subscriber, publisher, release, usedBytes } = withHeldMessage();
     const staying = nodes.client(third, 'SUBSCRIBE c');
     nodes.node(first).clients.close(publisher.id);
     nodes.node(third).clients.close(subscriber.id);
     release();
     expect(plain(staying.received())).toBe('message c 1');
     nodes.node(third).clients.close(staying.id);
-    expect(nodes.node(third).workingMemory.usedBytes).toBe(0);
+    expect(nodes.node(third).workingMemory.usedBytes).toBe(usedBytes);
   });
 
   it('does not wait for the writes of a crashed node once the others have been merged', () => {
