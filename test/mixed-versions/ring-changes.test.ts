@@ -28,6 +28,8 @@ it('Nodes of both versions leave and join under writes to databases 0 to 3', { t
     await writers.untilProgress();
     await step();
   }
+  await upgrading.untilLogVersionAgreed();
+  writers.upgraded();
   await writers.untilProgress();
   await writers.stop();
   await writers.expectAllWrites();

@@ -8,7 +8,7 @@ import { temporaryDir } from '../cli/server-process.ts';
 import { TestCluster, type TestNode } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { extractRelease } from './old-program.ts';
-import { TEMPORARY } from './writers.ts';
+import { HOLDER_IS_DOWN, TEMPORARY } from './writers.ts';
 
 const DATABASES = [0, 1];
 const INCREMENT = "return redis.call('INCR', KEYS[1])";
@@ -62,13 +62,16 @@ class Load {
   readonly unexpectedErrors = new Set<string>();
   readonly acknowledged: { readonly kind: string; readonly n: number }[] = [];
   readonly increments = { sent: 0, acknowledged: 0 };
+  /** Whether commands that are sent now may get `HOLDER_IS_DOWN`. */
+  mayBeStale: boolean;
   /** For each node, the rounds in which all writes have succeeded. */
   readonly #rounds: number[];
   readonly #running: readonly Promise<void>[];
   #next = 0;
   #isStopped = false;
 
-  constructor(clients: readonly Redis[]) {
+  constructor(clients: readonly Redis[], mayBeStale: boolean) {
+    this.mayBeStale = mayBeStale;
     this.#rounds = clients.map(() => 0);
     this.#running = clients.map((client, index) => this.#run(client, index));
   }
@@ -100,13 +103,14 @@ class Load {
   }
 
   async #record(reply: Promise<unknown>, acknowledge: () => void): Promise<boolean> {
+    const { mayBeStale } = this;
     try {
       await reply;
       acknowledge();
       return true;
     } catch (error) {
       const { message } = error as Error;
-      if (!TEMPORARY.test(message) && !message.startsWith('STALE ')) this.unexpectedErrors.add(message);
+      if (!TEMPORARY.test(message) && !(mayBeStale && HOLDER_IS_DOWN.test(message))) this.unexpectedErrors.add(message);
       return false;
     }
   }
@@ -127,7 +131,7 @@ it('With default settings, an upgrade under load loses nothing in databases 0 an
 
   for (const node of nodes) start(node, oldProgram);
   await cluster.untilWhole();
-  loads = DATABASES.map(db => new Load(clientsOf(db)));
+  loads = DATABASES.map(db => new Load(clientsOf(db), db === 0));
   for (const node of nodes) {
     for (const load of loads) await load.untilProgress();
     expect(await hasLogVersion(NEWEST_VERSION)).toBe(false);
@@ -136,6 +140,14 @@ it('With default settings, an upgrade under load loses nothing in databases 0 an
     await cluster.untilWhole();
   }
   await until("the cluster's version rises", () => hasLogVersion(NEWEST_VERSION));
+  // The same sessions go through a rolling restart of this release, without `STALE`.
+  for (const load of loads) load.mayBeStale = false;
+  for (const node of nodes) {
+    for (const load of loads) await load.untilProgress();
+    expect(await node.end('SIGTERM'), node.output).toBe(0);
+    start(node, inject('program'));
+    await cluster.untilWhole();
+  }
   for (const load of loads) await load.untilProgress();
   await Promise.all(loads.map(load => load.stop()));
 

@@ -131,6 +131,7 @@ describe('A rolling upgrade and a resharding lose no acknowledged write', { time
       await restart('non-voter', 'new');
 
       await upgrading.untilLogVersionAgreed();
+      writers.upgraded();
       await reshard(3);
       await Promise.all([writers.untilProgress(), expectConsoles(upgrading)]);
 

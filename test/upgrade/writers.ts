@@ -28,9 +28,10 @@ export const TEMPORARY =
 
 /**
  * Nodes of 0.8.0 cannot prove that they have what another has served. So a session of database 0 is refused while that
- * node is down, by a coordinator of either version.
+ * node is down, by a coordinator of either version. That ends when the cluster's version rises.
  */
-const HOLDER_IS_DOWN = /^STALE this session (?:has seen (?:fields of the key|data)|may have seen a newer .* key) on /;
+export const HOLDER_IS_DOWN =
+  /^STALE this session (?:has seen (?:fields of the key|data)|may have seen a newer .* key) on /;
 
 const SCRIPT = `
   local job = cjson.decode(ARGV[1])
@@ -123,6 +124,7 @@ export class Writers {
   readonly #progress = new Map<string, number>();
   readonly #running: Promise<void>[] = [];
   #isStopped = false;
+  #isUpgraded = false;
 
   /** @param pauseMs between two rounds of a writer's commands. */
   constructor(cluster: TestCluster, { leaderlessDbs, strongDbs, redelivers }: Deployment, pauseMs = PAUSE_MS) {
@@ -155,6 +157,11 @@ export class Writers {
       const goal = before + (name.endsWith('worker') ? 1 : 100);
       await until(`${name} makes progress`, () => this.#progress.get(name)! >= goal, 180_000);
     }
+  }
+
+  /** Call this once the cluster's version has risen. No later command may get `STALE`. */
+  upgraded(): void {
+    this.#isUpgraded = true;
   }
 
   async stop(): Promise<void> {
@@ -225,12 +232,13 @@ export class Writers {
   }
 
   async #succeeds(name: string, reply: Promise<unknown>): Promise<boolean> {
+    const mayBeStale = !this.#isUpgraded && name.endsWith('-db0');
     try {
       if ((await reply) !== null) this.#progress.set(name, this.#progress.get(name)! + 1);
       return true;
     } catch (error) {
       const { message, command } = error as Error & { command?: { name: string } };
-      const isExplained = TEMPORARY.test(message) || (name.endsWith('-db0') && HOLDER_IS_DOWN.test(message));
+      const isExplained = TEMPORARY.test(message) || (mayBeStale && HOLDER_IS_DOWN.test(message));
       if (!isExplained) this.unexpectedErrors.add(`${name}: ${command?.name}: ${message}`);
       return false;
     }
