@@ -33,9 +33,7 @@ describe('a shop in two regions', () => {
   let cutMs = 0;
 
   beforeAll(async () => {
-    // A read waits for the first owner that has run its session's write, and so for as long as that may be busy.
-    const timeouts = ['--request-timeout', '--session-timeout'].flatMap(flag => [flag, REQUEST_TIMEOUT]);
-    await regions.start([...timeouts, ...CATCH_UP_RATES]);
+    await regions.start(['--request-timeout', REQUEST_TIMEOUT, ...CATCH_UP_RATES]);
     await untilCaughtUp();
     for (const db of DATABASES) for (const index of INDEXES) shops[db]!.serve(await regions.client(index, db));
   });
@@ -94,6 +92,24 @@ describe('a shop in two regions', () => {
     return (await client.call('COTERIE', 'SESSION')) as string;
   }
 
+  /** Clients resume the sessions of `tokens` in the other region, and leave before their commands have ended. */
+  async function leaveDuring(...commands: readonly string[]): Promise<void> {
+    const observer = await regions.client(US, 0);
+    const leaving = DATABASES.flatMap(db =>
+      commands.map(async command => {
+        const socket = connect(regions.cluster.nodes[US]!.port, '127.0.0.1');
+        const levels = 'COTERIE CONSISTENCY READ local-quorum WRITE local-quorum';
+        const lines = ['CLIENT SETNAME leaving', `SELECT ${db}`, levels, `COTERIE SESSION ${tokens[db]}`, command];
+        socket.write(`${lines.join('\r\n')}\r\n*3\r\n$3\r\nSET\r\n$10\r\nunfinished\r\n$${LARGE_BYTES}\r\npart`);
+        await once(socket, 'data');
+        socket.resetAndDestroy();
+      }),
+    );
+    await Promise.all(leaving);
+    await until('they are gone', async () => !String(await observer.client('LIST')).includes('name=leaving'));
+    expect(await observer.exists('unfinished')).toBe(0);
+  }
+
   it('gives a session that moves to the other region its own write', async () => {
     for (const db of DATABASES) expect(await readInUs(db, await writeInEu(db, 'old'))).toBe('old');
   });
@@ -115,6 +131,8 @@ describe('a shop in two regions', () => {
     // These writes are lost in flight, without hints.
     await writeLargeValues('at the cut');
     for (const db of DATABASES) tokens[db] = await writeInEu(db, 'new');
+    // The cut is not detected yet, so these wait for witnesses or for the owners' vectors.
+    await leaveDuring('GET address', 'MULTI\r\nSTRLEN address\r\nEXEC', 'COTERIE SESSION');
     await until(
       'all see the partition',
       async () =>
@@ -137,18 +155,7 @@ describe('a shop in two regions', () => {
   });
 
   it('forgets clients that leave while their commands wait for the other region', async () => {
-    const observer = await regions.client(US, 0);
-    const leaving = DATABASES.map(async db => {
-      const socket = connect(regions.cluster.nodes[US]!.port, '127.0.0.1');
-      const levels = 'COTERIE CONSISTENCY READ local-quorum WRITE local-quorum';
-      const lines = ['CLIENT SETNAME leaving', `SELECT ${db}`, levels, `COTERIE SESSION ${tokens[db]}`, 'GET address'];
-      socket.write(`${lines.join('\r\n')}\r\n*3\r\n$3\r\nSET\r\n$10\r\nunfinished\r\n$${LARGE_BYTES}\r\npart`);
-      await once(socket, 'data');
-      socket.resetAndDestroy();
-    });
-    await Promise.all(leaving);
-    await until('they are gone', async () => !String(await observer.client('LIST')).includes('name=leaving'));
-    expect(await observer.exists('unfinished')).toBe(0);
+    await leaveDuring('GET address');
   });
 
   it('serves both regions until the partition ends', async () => {
