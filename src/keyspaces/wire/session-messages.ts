@@ -75,14 +75,18 @@ const entriesByActor = list(u16, entriesOfActor);
  */
 export const TokenPart = layout<readonly VectorOfSlot[]>(0xff, {
   write(draft, slots) {
-    const all = slots.flatMap(({ slot, vector }) => vector.map(entry => ({ slot, ...entry })));
+    const all = slots.flatMap(({ slot, vector }) =>
+      vector.map(({ kind, actor, stamp }) => ({ slot, kind, actor, stamp })),
+    );
     const groups = [...Map.groupBy(all, ({ actor }) => actor)].map(([actor, entries]) => ({ actor, entries }));
     entriesByActor.write(draft, groups);
   },
   read: (input, records) =>
     entriesByActor
       .read(input, records)
-      .flatMap(({ actor, entries }) => entries.map(({ slot, ...entry }) => ({ slot, vector: [{ actor, ...entry }] }))),
+      .flatMap(({ actor, entries }) =>
+        entries.map(({ slot, kind, stamp }) => ({ slot, vector: [{ kind, actor, stamp }] })),
+      ),
 });
 
 /** A keyspace's causes of a message have the layout of a token's part. */

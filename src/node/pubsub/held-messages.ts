@@ -22,6 +22,8 @@ export interface HoldingPorts {
 interface Held {
   readonly waits: readonly CatchingUp[];
   readonly sinceMs: number;
+  /** When its writes next count as late. */
+  lateMs: number;
   readonly bytes: number;
   readonly deliver: () => void;
 }
@@ -77,7 +79,13 @@ export class HeldMessages {
     const name = `${from?.name ?? ''} ${lane}`;
     if (waits.length === 0 && !this.#lanes.has(name)) return deliver();
     const sinceMs = this.#ports.clock.monotonicMs();
-    const held = { waits, sinceMs, bytes: OVERHEAD_BYTES + BYTES_PER_CAUSE_BYTE * causes.length + bytes, deliver };
+    const held = {
+      waits,
+      sinceMs,
+      lateMs: sinceMs + LATE_MS,
+      bytes: OVERHEAD_BYTES + BYTES_PER_CAUSE_BYTE * causes.length + bytes,
+      deliver,
+    };
     const queue = this.#lanes.getOrInsertComputed(name, () => new Fifo());
     queue.put(held);
     this.#count++;
@@ -121,8 +129,10 @@ export class HeldMessages {
     for (const [name, lane] of this.#lanes) this.#release(name, lane);
     const nowMs = this.#ports.clock.monotonicMs();
     for (const lane of this.#lanes.values()) {
-      const { waits, sinceMs } = lane.peek()!;
-      for (const wait of waits) wait.retry(nowMs - sinceMs >= LATE_MS);
+      const held = lane.peek()!;
+      const isLate = nowMs >= held.lateMs;
+      if (isLate) held.lateMs = nowMs + LATE_MS;
+      for (const wait of held.waits) wait.retry(isLate);
     }
   }
 

@@ -9,7 +9,7 @@ import { HeldMessages } from '../../../src/node/pubsub/held-messages.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
 import { CrdtNodes, plain } from '../../keyspaces/crdt/crdt-nodes.ts';
-import { keysUpTo, tokenOf } from '../../keyspaces/leaderless/sessions/session-nodes.ts';
+import { keysUpTo, tokenOf, whileLosing } from '../../keyspaces/leaderless/sessions/session-nodes.ts';
 import { EVENTUAL, MIRROR, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../../keyspaces/strong/strong-nodes.ts';
 import { SLOW } from '../../support/long.ts';
@@ -174,6 +174,19 @@ describe('A subscriber reads the announced write through its node', SLOW, () => 
     ['an invalidation', TRACKING, ['SET k new'], false],
   ])('that does not own the key, after %s', (_, subscription, lines, isPublisherHere) => {
     expect(readAtOtherNode(subscription, lines, isPublisherHere)).toBe('new');
+  });
+
+  it('that does not own the key, if the owners that it reads from must fetch the write', () => {
+    const { nodes, first, third, others } = withRoles(new CrdtNodes(4));
+    const subscriber = nodes.client(others[0]!, 'SUBSCRIBE c');
+    const publisher = whileLosing(
+      nodes,
+      ({ to }) => to === third,
+      () => nodes.client(first, 'SET k new'),
+    );
+    publisher.send('PUBLISH c m');
+    nodes.advanceUntil(() => subscriber.received() !== '', 20, 300);
+    expect(plain(nodes.client(third).call('GET k'))).toBe('new');
   });
 
   it.each([0, 1])('in another region whose relay has stalled, in database %d', db => {

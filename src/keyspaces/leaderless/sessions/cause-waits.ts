@@ -1,10 +1,10 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { EVERY_SLOT } from '../../../storage/records/slot-vector.ts';
 import type { CatchingUp } from '../../causes.ts';
-import type { VectorOfSlot } from '../../wire/session-messages.ts';
+import type { QueryPurpose, VectorOfSlot } from '../../wire/session-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
-import type { VectorQueries } from './vector-queries.ts';
+import type { Answers, VectorQueries } from './vector-queries.ts';
 
 /** A write in flight usually arrives within a few round trips. Further polls wait for a tick. */
 const IMMEDIATE_POLLS = 3;
@@ -42,7 +42,7 @@ export class CauseWaits {
     const elsewhere = { requests: causes.filter(({ slot }) => !keyspace.vectors.serves(slot)), polls: 0 };
     if (elsewhere.requests.length > 0) {
       this.#unconfirmed.add(elsewhere);
-      this.#pollSoon(false);
+      this.#pollSoon();
     }
     const isHere = ({ slot, vector }: VectorOfSlot): boolean => keyspace.vectors.awaitedOf(slot, vector).length === 0;
     return {
@@ -52,19 +52,22 @@ export class CauseWaits {
       },
       retry: isLate => {
         if (isLate) this.#queries.mergeAwaited(keyspace, here);
-        if (elsewhere.requests.length > 0) this.#pollSoon(isLate);
+        if (elsewhere.requests.length === 0) return;
+        // Not with the other messages, whose writes may still be in flight.
+        if (isLate && elsewhere.polls >= IMMEDIATE_POLLS) this.#query(elsewhere.requests, 'merge', () => {});
+        this.#pollSoon();
       },
       cancel: () => this.#unconfirmed.delete(elsewhere),
     };
   }
 
-  #pollSoon(isLate: boolean): void {
+  #pollSoon(): void {
     if (this.#isPolling) return;
     this.#isPolling = true;
-    this.#context.soon(() => this.#poll(isLate));
+    this.#context.soon(() => this.#poll());
   }
 
-  #poll(isLate: boolean): void {
+  #poll(): void {
     const polled: Unconfirmed[] = [];
     let count = 0;
     for (const each of this.#unconfirmed) {
@@ -73,23 +76,32 @@ export class CauseWaits {
       if (count >= MAX_POLLED) break;
     }
     const requests = polled.flatMap(each => each.requests);
+    this.#query(requests, 'wait', areConfirmed => {
+      let at = 0;
+      for (const each of polled) {
+        each.requests = each.requests.filter(() => !areConfirmed[at++]);
+        each.polls++;
+        if (this.#unconfirmed.delete(each) && each.requests.length > 0) this.#unconfirmed.add(each);
+      }
+      this.#isPolling = false;
+      if (this.#unconfirmed.values().some(({ polls }) => polls < IMMEDIATE_POLLS)) this.#pollSoon();
+    });
+  }
+
+  /** @param done gets for each request whether all owners that this node would read from cover it. */
+  #query(
+    requests: readonly VectorOfSlot[],
+    purpose: QueryPurpose,
+    done: (areConfirmed: readonly boolean[]) => void,
+  ): void {
     const { placement } = this.#keyspace;
     const readsRemotely = requests.some(
       ({ slot }) => slot !== EVERY_SLOT && !placement.localReplicasOf(slot).some(isResponsiveOther),
     );
     const isAsked = (peer: Peer): boolean => isResponsiveOther(peer) && (readsRemotely || !peer.isRemote);
-    this.#queries.poll(this.#keyspace, requests, isLate ? 'merge' : 'wait', isAsked, answers => {
-      let at = 0;
-      const isLacking = (): boolean =>
-        answers[at++]!.entries().some(([peer, answer]) => isAsked(peer) && answer?.missing.length !== 0);
-      for (const each of polled) {
-        each.requests = each.requests.filter(isLacking);
-        each.polls++;
-        if (this.#unconfirmed.delete(each) && each.requests.length > 0) this.#unconfirmed.add(each);
-      }
-      this.#isPolling = false;
-      if (this.#unconfirmed.values().some(({ polls }) => polls < IMMEDIATE_POLLS)) this.#pollSoon(isLate);
-    });
+    const isConfirmed = (answers: Answers): boolean =>
+      answers.entries().every(([peer, answer]) => answer?.missing.length === 0 || !isAsked(peer));
+    this.#queries.poll(this.#keyspace, requests, purpose, isAsked, answers => done(answers.map(isConfirmed)));
   }
 }
 
