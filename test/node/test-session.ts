@@ -18,11 +18,11 @@ import type { ClientSocket } from '../../src/node/sessions/client-connection.ts'
 import { ClientCounters } from '../../src/node/sessions/client-counters.ts';
 import { ClientPause } from '../../src/node/sessions/client-pause.ts';
 import { CommandLatencies } from '../../src/node/sessions/command-latencies.ts';
-import { SharedBudget } from '../../src/node/sessions/operation-window.ts';
 import { ReplyMemory } from '../../src/node/sessions/reply-memory.ts';
 import { RequestMemory } from '../../src/node/sessions/request-memory.ts';
 import { Session } from '../../src/node/sessions/session.ts';
 import type { SessionEnvironment } from '../../src/node/sessions/session-environment.ts';
+import { SharedBudget } from '../../src/node/sessions/shared-budget.ts';
 import { SlowLog } from '../../src/node/sessions/slow-log.ts';
 import { BlockPool } from '../../src/protocol/resp/block-pool.ts';
 import type { Outcome, OutcomeSink } from '../../src/storage/operations/outcome.ts';
@@ -31,6 +31,7 @@ import { bareKeyspace } from '../keyspaces/leaderless/keyspace/bare-keyspace.ts'
 import { namesTo, TestRings } from '../keyspaces/leaderless/rings.ts';
 import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { executeAlone } from './execute-alone.ts';
+import { noHolding } from './pubsub/no-holding.ts';
 
 const WALL_MS = 1_800_000_000_000;
 const TABLE = createCommandTable();
@@ -80,7 +81,10 @@ export class TestSession {
       ),
       spikes: server.spikes,
       monitors: new Monitors(alone, new Map()),
-      tracking: new KeyTracking({ ...alone, workingMemory, cluster: () => undefined }, new Map()),
+      tracking: new KeyTracking(
+        { ...alone, workingMemory, cluster: () => undefined, held: noHolding(), originOf: () => undefined },
+        new Map(),
+      ),
       table: TABLE,
       budget: new SharedBudget(),
       server,
