@@ -68,6 +68,8 @@ export interface Transaction {
   readonly caller: Caller | undefined;
   /** For a single command: its keys of other slots. They are not among `keys`. The reply then has follow-ups. */
   readonly copies?: readonly KeyCopy[] | undefined;
+  /** For a follow-up that removes from its key: the versions of the fields that were copied, which alone it removes. */
+  readonly observed?: Buffer | undefined;
   /** For scripts that may publish. The reply then waits until the subscribers' nodes have their messages. */
   readonly census?: Census | undefined;
 }

@@ -7,7 +7,7 @@ import { slotOf } from '../../protocol/redis/slots.ts';
 import type { Digest } from '../../storage/merkle/contribution.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
 import { indexOfField, type MappedField } from '../../storage/records/field-map.ts';
-import { type Expiry, NEVER } from '../../storage/records/record.ts';
+import { type Expiry, NEVER, type StoredRecord } from '../../storage/records/record.ts';
 import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
 import type { CollectionStats } from './collection-stats.ts';
 import { cutoffOf, hasPassed, type Lifetime, lifetimeIn } from './expiry-crdt.ts';
@@ -67,14 +67,14 @@ export class FieldRecords {
   index: FieldIndex | undefined;
   /** The hash fields that expire. It finds those that are due, and not yet dropped, without visiting the others. */
   deadlines: NamesByTime | undefined;
-  readonly #store: RecordStore;
+  readonly store: RecordStore;
   /** By `keyName`, most recently used last. Replicas keep comparing a collection while several of them write to it. */
   readonly #buckets = new Map<string, FieldBuckets>();
   readonly #cutoffChanged: (key: Buffer) => void;
 
   /** @param cutoffChanged hears of each key whose fields may have expired with it, or come back. */
   constructor(store: RecordStore, cutoffChanged: (key: Buffer) => void) {
-    this.#store = store;
+    this.store = store;
     this.#cutoffChanged = cutoffChanged;
   }
 
@@ -84,17 +84,25 @@ export class FieldRecords {
   }
 
   find(fieldKey: Uint8Array): RecordRef {
-    return this.#store.find(slotOf(fieldKey), this.#store.hashOf(fieldKey), fieldKey);
+    return this.store.find(slotOf(fieldKey), this.store.hashOf(fieldKey), fieldKey);
   }
 
   #mapOf(key: Uint8Array): readonly MappedField[] | undefined {
-    return this.#store.fieldMaps.fieldsOf(slotOf(key), key);
+    return this.store.fieldMaps.fieldsOf(slotOf(key), key);
   }
 
   /** Whether the key has a field of this name, even a deleted one. */
   hasVersion(key: Buffer, name: Buffer): boolean {
     const map = this.#mapOf(key);
     return map === undefined ? this.find(fieldKeyOf(key, name)) !== NO_RECORD : indexOfField(map, name) >= 0;
+  }
+
+  /** A copy of the field's record or tombstone. */
+  recordOf(key: Buffer, name: Buffer): StoredRecord | undefined {
+    const map = this.#mapOf(key);
+    if (map !== undefined) return map[indexOfField(map, name)];
+    const ref = this.find(fieldKeyOf(key, name));
+    return ref === NO_RECORD ? undefined : this.store.records.read(ref);
   }
 
   /** Undefined if the field is missing or deleted. */
@@ -106,7 +114,7 @@ export class FieldRecords {
   }
 
   liveAt(name: Buffer, ref: RecordRef): LiveField | undefined {
-    const { records } = this.#store;
+    const { records } = this.store;
     if (ref === NO_RECORD || records.isTombstone(ref)) return undefined;
     return { name, dot: records.dotOf(ref), value: records.valueView(ref), expiry: records.expiryOf(ref) };
   }
@@ -138,7 +146,7 @@ export class FieldRecords {
 
   /** The record keys of the key's deleted fields. Tombstones are not indexed, so this scans the slot. */
   deletedOf(key: Uint8Array): readonly Buffer[] {
-    const store = this.#store;
+    const store = this.store;
     const stats = this.index?.statsOf(key);
     if (stats?.isMap) return this.#mapOf(key)!.flatMap(field => (isLive(field) ? [] : fieldKeyOf(key, field.name)));
     const fieldKeys: Buffer[] = [];
@@ -184,10 +192,10 @@ export class FieldRecords {
 
   #makeBuckets(key: Buffer, count: number): FieldBuckets {
     const buckets = new FieldBuckets(count);
-    const { digests } = this.#store;
+    const { digests } = this.store;
     for (const { name, dot } of this.liveOf(key)) {
       const fieldKey = fieldKeyOf(key, name);
-      const [hash, ref] = [this.#store.hashOf(fieldKey), this.find(fieldKey)];
+      const [hash, ref] = [this.store.hashOf(fieldKey), this.find(fieldKey)];
       buckets.set(
         name,
         hash,
@@ -244,6 +252,11 @@ export class FieldRecords {
   /** The key's live fields, including hidden ones. */
   fieldsOf(key: Buffer): readonly LiveField[] {
     return this.liveOf(key).filter(({ name }) => typeOfName(name) !== undefined);
+  }
+
+  /** The key's fields, of any type, that have not expired with it. */
+  unexpiredOf(key: Buffer, { cutoffMs }: VisibleRecords): readonly LiveField[] {
+    return this.fieldsOf(key).filter(field => !this.hasExpired(field, cutoffMs));
   }
 
   isVisible(field: LiveField, { type, cutoffMs, nowMs }: VisibleRecords): boolean {

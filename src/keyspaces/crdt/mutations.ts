@@ -5,7 +5,7 @@ import type { Clock } from '../../lib/ports/clock.ts';
 import { unitsOf } from '../../storage/operations/increment.ts';
 import type { Mutation } from '../../storage/operations/mutation.ts';
 import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
-import { NEVER } from '../../storage/records/record.ts';
+import { NEVER, withDeletion } from '../../storage/records/record.ts';
 
 /** Stores a mutation whose condition has been checked, under a new timestamp of `actor`. */
 export function storeMutation(
@@ -29,6 +29,8 @@ export function storeMutation(
     case 'raise':
       return store.raise(slot, hash, key, mutation.value, { actor, stamp }, mutation.readAtMs ?? clock.wallMs());
     case 'expire':
-      return store.setExpiry(slot, hash, key, mutation.atMs, stamp, actor);
+      if (mutation.observed === undefined) return store.setExpiry(slot, hash, key, mutation.atMs, stamp, actor);
+      store.merge(slot, hash, key, withDeletion(store.actors, mutation.observed, { actor, stamp }));
+      return store.find(slot, hash, key);
   }
 }

@@ -45,6 +45,11 @@ export function followUpsOf(
   return [...additions, ...removals];
 }
 
+/** Whether the command removes fields. */
+export function isRemoval([name]: FollowUp): boolean {
+  return Object.values(REMOVALS).some(each => each === String(name));
+}
+
 export function withFollowUps(writer: ReplyWriter, followUps: readonly FollowUp[], reply: Buffer): Buffer {
   writer.array(followUps.length + 1);
   for (const args of followUps) {

@@ -5,6 +5,7 @@ import { NEVER } from '../../storage/records/record.ts';
 import { idOfName } from '../crdt/field-names.ts';
 import { NOTHING_VISIBLE } from '../crdt/field-records.ts';
 import { MAX_COLLECTION_KEY_BYTES } from '../crdt/limits.ts';
+import { observedDeletions } from '../crdt/observed-fields.ts';
 import { deletionOf, type RecordChange } from '../crdt/record-changes.ts';
 import type { AccessedKey } from './accessed-key.ts';
 import type { Rules } from './effect.ts';
@@ -21,6 +22,15 @@ export function changesOfKey(accessed: AccessedKey, lastStamp: Stamp, rules: Rul
   const all = rules.deletesMissingFields ? withMissingFields(accessed, changes) : changes;
   if (!rules.repeatsDeletions || !accessed.history.isDeleted) return all;
   return [...accessed.collections.records.deletedOf(accessed.state.key).map(deletionOf), ...all];
+}
+
+/** Like `changesOfKey`, for an `HDEL`, `SREM` or `ZREM` that removes only the versions in `observed`. */
+export function observedChangesOfKey(
+  { collections, state, edits }: AccessedKey,
+  observed: Buffer,
+): readonly RecordChange[] {
+  const names = edits.fields.values().map(({ name }) => name);
+  return observedDeletions(collections.records, state.key, names, observed);
 }
 
 function differenceOf(

@@ -30,6 +30,7 @@ import {
   tooLittleMemory,
 } from '../crdt/limits.ts';
 import { changesOnlyFields, isSizeQuery, namesDeletedBy, namesIn } from '../crdt/named-fields.ts';
+import { observedFieldsOf, VERSIONS } from '../crdt/observed-fields.ts';
 import type { TransactionHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import type { AccessedKey } from './accessed-key.ts';
@@ -261,6 +262,8 @@ export class TransactionRunner implements ChangeListener {
   #runToEnd(args: readonly Buffer[]): void {
     const { executor, dataset, reply } = this.cache;
     const command = knownCommand(args);
+    const dumped = command?.name === 'dump' && args[2]?.equals(VERSIONS) ? this.#accessed(args[1]!) : undefined;
+    if (dumped !== undefined) return reply.bulk(observedFieldsOf(dumped.collections.records, dumped.state));
     if (!command?.acceptsArgumentCount(args.length)) return reply.error('ERR this node does not know the command');
     const error = this.#prepare(command, args);
     if (error !== undefined) return reply.error(error);

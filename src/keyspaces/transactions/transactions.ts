@@ -26,7 +26,7 @@ import { withDefaultExpiry } from '../eviction/default-ttl.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { AccessedKey } from './accessed-key.ts';
 import { type Effect, plainEffect, type Rules } from './effect.ts';
-import { changesOfKey } from './key-changes.ts';
+import { changesOfKey, observedChangesOfKey } from './key-changes.ts';
 import { TOO_LARGE_TO_BE_ATOMIC, TOO_MANY_RECORDS } from './limit-errors.ts';
 import { Pacer } from './pacer.ts';
 import { Publisher } from './publisher.ts';
@@ -207,12 +207,19 @@ export class Transactions {
   }
 
   /** Releases the run's keys. If the changes exceed a limit, it sets the run's error and returns none. */
-  #changesOf({ slot, call }: SlotTransaction, run: Run, lastStamp: Stamp, rules: Rules): readonly RecordChange[] {
+  #changesOf(
+    { slot, call, observed }: SlotTransaction,
+    run: Run,
+    lastStamp: Stamp,
+    rules: Rules,
+  ): readonly RecordChange[] {
     const changes: RecordChange[] = [];
     let bytes = 0;
     for (const key of run.keys) {
       if (!key.mayHaveChanged || run.error !== undefined) continue;
-      const ofKey = changesOfKey(key, lastStamp + changes.length, rules);
+      const ofKey = observed
+        ? observedChangesOfKey(key, observed)
+        : changesOfKey(key, lastStamp + changes.length, rules);
       if (typeof ofKey === 'string') run.error = ofKey;
       else
         for (const change of ofKey) {
@@ -228,7 +235,7 @@ export class Transactions {
     // The changes of a transaction travel as one message, and those of a single command one by one.
     if (rules.hasPeers && call === undefined)
       run.error ??= memoryErrorOf(bytes, 0, this.#host.workingMemory.limits, LEADERLESS_BYTE_COPIES);
-    this.#release(run, run.error === undefined);
+    this.#release(run, run.error === undefined && observed === undefined);
     return run.error === undefined ? changes : [];
   }
 

@@ -89,8 +89,8 @@ const DEADLINE = 7;
 const RUN = 8;
 
 /** The flags of a transaction. Only release 0.8.0 sends a version for each key. */
-const [IS_WRITE, IS_MULTI, NEEDS_FIRST_OWNER, HAS_CALLER, HAS_VERSIONS, HAS_COPIES, HAS_CENSUS] = [
-  1, 2, 4, 8, 16, 32, 64,
+const [IS_WRITE, IS_MULTI, NEEDS_FIRST_OWNER, HAS_CALLER, HAS_VERSIONS, HAS_COPIES, HAS_CENSUS, HAS_OBSERVED] = [
+  1, 2, 4, 8, 16, 32, 64, 128,
 ];
 
 /** The code of a result: nothing, a string, or `COLLECTION` plus an index in `CRDT_TYPES`. */
@@ -355,10 +355,12 @@ export class ForwardMessages {
   }
 
   #writeTransaction(transaction: SlotTransaction): void {
-    const { isWrite, isMulti, needsFirstOwner, protocol, keys, commands, caller, copies, census } = transaction;
+    const { isWrite, isMulti, needsFirstOwner, protocol, keys, commands, caller, copies, census, observed } =
+      transaction;
     const out = this.#out;
     const flags = (isWrite ? IS_WRITE : 0) | (isMulti ? IS_MULTI : 0) | (needsFirstOwner ? NEEDS_FIRST_OWNER : 0);
-    out.u8(flags | (caller ? HAS_CALLER : 0) | (copies ? HAS_COPIES : 0) | (census ? HAS_CENSUS : 0));
+    const parts = (caller ? HAS_CALLER : 0) | (copies ? HAS_COPIES : 0) | (census ? HAS_CENSUS : 0);
+    out.u8(flags | parts | (observed ? HAS_OBSERVED : 0));
     out.u8(protocol);
     out.list(keys);
     if (caller !== undefined) {
@@ -375,6 +377,7 @@ export class ForwardMessages {
       out.natural(expiryAtMs);
     }
     census?.write(out);
+    if (observed !== undefined) out.bytes(observed);
   }
 
   #readTransaction(
@@ -406,8 +409,9 @@ export class ForwardMessages {
     });
     const copies = has(HAS_COPIES) ? Array.from({ length: input.count(8) }, readCopy) : undefined;
     const census = has(HAS_CENSUS) ? Census.read(input) : undefined;
+    const observed = has(HAS_OBSERVED) ? input.bytes() : undefined;
     const [isWrite, isMulti, needsFirstOwner] = [has(IS_WRITE), has(IS_MULTI), has(NEEDS_FIRST_OWNER)];
-    return { isWrite, isMulti, needsFirstOwner, protocol, keys, caller, commands, copies, census, session };
+    return { isWrite, isMulti, needsFirstOwner, protocol, keys, caller, commands, copies, census, observed, session };
   }
 }
 

@@ -106,6 +106,7 @@ export class SlotTransactions {
     const slots = keys.map(key => slotOf(key));
     this.#parts.keys.runSteps(slots, isExclusive, (run, end) => {
       const host: CrossSlotHost = {
+        hasFollowUps: settings.transactions.hasFollowUps,
         run: (given, complete) => {
           const start = (): void => this.#start({ ...given, protocol, caller: undefined }, settings, run, complete);
           if (given.keys.length > 0) start();

@@ -18,7 +18,13 @@ export type Mutation = (
     }
   | { readonly kind: 'delete' }
   /** `atMs: NEVER` removes the expiry, and `DELETED` deletes a field. */
-  | { readonly kind: 'expire'; readonly atMs: number; readonly condition: ExpireCondition }
+  | {
+      readonly kind: 'expire';
+      readonly atMs: number;
+      readonly condition: ExpireCondition;
+      /** The version of the field that a deletion removes, if that may be older than the stored one. */
+      readonly observed?: StoredRecord;
+    }
   | Increment
   | Raise
 ) & {
