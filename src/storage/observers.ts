@@ -34,6 +34,8 @@ export interface FieldObserver {
   willChange(hash: number, ref: RecordRef): void;
   /** @param ref the field's new record; `NO_RECORD` if it was removed. */
   changed(hash: number, fieldKey: Uint8Array, ref: RecordRef): void;
+  /** The value or expiry of a client's key has changed, unless a value without an expiry has replaced another. */
+  stringChanged(slot: number, key: Uint8Array): void;
   slotDropped(slot: number): void;
   cleared(): void;
   /** Whether the store has a field record or a field map of a client's key. */

@@ -50,14 +50,17 @@ export class MergedKeys {
   /** Drains the store. @returns the collection, unless the key's own record represents the key. */
   #take(recordKey: RecordKey): readonly BackupKey[] {
     const nowMs = Date.now();
+    const { slot, key } = recordKey;
+    const own = this.#records.find(recordKey);
+    if (own !== undefined) this.#store.merge(slot, this.#store.hashOf(key), key, own);
     const collection = this.#collectionAt(recordKey, nowMs);
     for (const { name } of this.#collections.records.liveOf(recordKey.key)) {
       const fieldKey = fieldKeyOf(recordKey.key, name);
       this.#store.remove(recordKey.slot, this.#store.hashOf(fieldKey), fieldKey);
     }
+    this.#store.remove(slot, this.#store.hashOf(key), key);
     this.#collections.compact();
 
-    const own = this.#records.find(recordKey);
     if (own === undefined) return [collection];
     // A live string hides the fields, and a deleted key must be counted only once.
     const hasString = keyOfRecord(recordKey, own, nowMs).state === 'live';

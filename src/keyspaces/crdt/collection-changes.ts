@@ -2,7 +2,15 @@ import { type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import type { ConflictJournal } from '../../storage/records/conflict-journal.ts';
 import { NEVER } from '../../storage/records/record.ts';
-import { hasPassed, MAX_LIFETIMES, NO_EXPIRY, newestFirst, pendingExpiryOf, valueOfExpiry } from './expiry-crdt.ts';
+import {
+  cutoffOf,
+  hasPassed,
+  MAX_LIFETIMES,
+  NO_EXPIRY,
+  newestFirst,
+  pendingExpiryOf,
+  valueOfExpiry,
+} from './expiry-crdt.ts';
 import { idOfName } from './field-names.ts';
 import { deadlineOf, type FieldRecords, isDue, type KeyState } from './field-records.ts';
 import type { FieldEdit, KeyEdits } from './key-edits.ts';
@@ -69,9 +77,10 @@ export class CollectionChanges {
   }
 
   /** Sets the key's expiry: in the newest lifetime, or in a new one if that has expired. */
-  ofExpiry({ key, nowMs, stats, visible }: KeyState, atMs: number): RecordChange {
+  ofExpiry({ key, nowMs, stats }: KeyState, atMs: number): RecordChange {
+    const cutoffMs = cutoffOf(stats ?? NO_EXPIRY, nowMs);
     const write = (register: number, sinceMs = register): RecordChange => {
-      const value = valueOfExpiry({ atMs, cutoffMs: visible.cutoffMs }, sinceMs === register ? undefined : sinceMs);
+      const value = valueOfExpiry({ atMs, cutoffMs }, sinceMs === register ? undefined : sinceMs);
       return expiryChangeOf(key, register, value, nowMs);
     };
     const isExpired = stats !== undefined && hasPassed(stats.atMs, nowMs);

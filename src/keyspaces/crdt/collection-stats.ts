@@ -41,6 +41,8 @@ export class CollectionStats implements KeyExpiry {
   hasLifetimes = 0;
   /** 1 once this node has detected that `atMs` has passed. */
   hasPassed = 0;
+  /** 1 while the key also has a string, even an expired one (`FieldRecords.stringCutoffOf`). */
+  hasString = 0;
   bytes = 0;
   /** The highest timestamp in any of the records. */
   newest: Stamp = 0;
@@ -76,6 +78,7 @@ export class CollectionStats implements KeyExpiry {
     stats.hasLifetimes = (WORDS[7]! >> 2) & 1;
     stats.hasPassed = (WORDS[7]! >> 3) & 1;
     stats.isMap = (WORDS[7]! >> 4) & 1;
+    stats.hasString = (WORDS[7]! >> 5) & 1;
     stats.bytes = DOUBLES[0]!;
     stats.newest = DOUBLES[1]!;
     stats.lastWriteMs = DOUBLES[2]!;
@@ -101,7 +104,8 @@ export class CollectionStats implements KeyExpiry {
     WORDS[4] = this.digestLow;
     WORDS[5] = this.digestHigh;
     WORDS[6] = this.expired;
-    WORDS[7] = this.expiries | (this.hasLifetimes << 2) | (this.hasPassed << 3) | (this.isMap << 4);
+    WORDS[7] =
+      this.expiries | (this.hasLifetimes << 2) | (this.hasPassed << 3) | (this.isMap << 4) | (this.hasString << 5);
     DOUBLES[0] = this.bytes;
     DOUBLES[1] = this.newest;
     DOUBLES[2] = this.lastWriteMs;
@@ -121,12 +125,23 @@ export class CollectionStats implements KeyExpiry {
     return [this.digestLow, this.digestHigh];
   }
 
+  /** The cutoff of the last expiry that this node has detected. */
+  get detectedCutoffMs(): number {
+    return this.hasPassed ? this.atMs : this.cutoffMs;
+  }
+
   /** Whether the key counts for `DBSIZE`. Like a string, it counts until this node detects its expiry. */
   get isCounted(): boolean {
-    const cutoffMs = this.hasPassed ? this.atMs : this.cutoffMs;
+    if (this.hasHiddenFields && this.expired === this.fields) return false;
+    const cutoffMs = this.detectedCutoffMs;
     return cutoffMs === this.expiredBeforeMs
       ? this.fields > this.expired
       : this.fields > 0 && this.lastWriteMs >= cutoffMs;
+  }
+
+  /** Whether a string may be what hides some of the fields. Its record must then stay until they are swept. */
+  get hasHiddenFields(): boolean {
+    return this.hasString === 1 && this.expired > 0;
   }
 
   /** Estimated bytes of the expired fields. */
@@ -143,9 +158,12 @@ export class CollectionStats implements KeyExpiry {
     return this.expiries > 0 && (this.atMs === NEVER || this.hasPassed === 1);
   }
 
-  /** Whether the sweeper has something to delete: a spent expiry, or registers and fields from before the key was recreated. */
+  /**
+   * Whether the sweeper has something to delete: a spent expiry, registers and fields from before the key was recreated,
+   * or fields that have lost against a string.
+   */
   get needsSweep(): boolean {
-    return this.hasStaleExpiry || this.expiries > 1 || (this.cutoffMs > 0 && this.expired > 0);
+    return this.hasStaleExpiry || this.expiries > 1 || (this.cutoffMs > 0 && this.expired > 0) || this.hasHiddenFields;
   }
 
   get isOfOneType(): boolean {

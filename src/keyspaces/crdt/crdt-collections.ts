@@ -6,7 +6,7 @@ import { SeededRandom } from '../../lib/seeded-random.ts';
 import { WorkingMemory } from '../../lib/working-memory.ts';
 import type { Digest } from '../../storage/merkle/contribution.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
-import { isCommutative, type Mutation } from '../../storage/operations/mutation.ts';
+import type { Mutation } from '../../storage/operations/mutation.ts';
 import type { LiveValue } from '../../storage/operations/outcome.ts';
 import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
 import type { ConflictJournal } from '../../storage/records/conflict-journal.ts';
@@ -59,8 +59,8 @@ export function collectionTime(wallMs: number, stamps: HybridClock): number {
  *
  * Each field is a record, so replication, repair and tombstone garbage collection treat fields like keys. A small
  * collection may keep these records in one (`storage/field-maps.ts`), which `FieldRecords` hides. This class
- * turns records into what commands see, and mutations into changes of records. A live string hides the fields of its
- * key, so callers look for one first.
+ * turns records into what commands see, and mutations into changes of records. A string wins against the fields of
+ * its key, so callers look for one first.
  */
 export class CrdtCollections implements FieldListener {
   readonly records: FieldRecords;
@@ -175,8 +175,7 @@ export class CrdtCollections implements FieldListener {
 
   /**
    * The changes for a mutation of the key itself whose condition holds. `EXPIRE` and `PERSIST` of a collection write
-   * its expiry; anything else deletes the fields that this node has. `SET NX` and `INCR` keep expired fields: if this
-   * node has missed an `EXPIRE`, the key exists, and the client did not ask to overwrite it.
+   * its expiry; anything else deletes the fields that this node has.
    *
    * @param before what clients see of the key at `nowMs`.
    */
@@ -187,22 +186,18 @@ export class CrdtCollections implements FieldListener {
     nowMs: number,
   ): readonly RecordChange[] {
     const state = this.stateOf(bytes, nowMs);
-    const { key, visible } = state;
+    const { key } = state;
     const isOfCollection = mutation.kind === 'expire' && before?.type !== undefined;
     if (isOfCollection && (mutation.atMs === NEVER || mutation.atMs > nowMs))
       return [this.changes.ofExpiry(state, mutation.atMs)];
     this.#cache?.drop(key);
-    const overwrites = !isCommutative(mutation) && !(mutation.kind === 'set' && mutation.condition === 'absent');
-    const fields = this.records
-      .fieldsOf(key)
-      .filter(each => overwrites || !this.records.hasExpired(each, visible.cutoffMs));
-    const deletions = fields.map(({ name }) => deletionOf(fieldKeyOf(key, name)));
+    const deletions = this.records.fieldsOf(key).map(({ name }) => deletionOf(fieldKeyOf(key, name)));
     return isOfCollection ? deletions : [{ key, mutation }, ...deletions];
   }
 
   /**
-   * The next step in the garbage collection of an expired key: first its expired fields, then obsolete expiry
-   * registers.
+   * The next step in the garbage collection of an expired key: first the fields that have lost against a string, then
+   * its expired fields, then obsolete expiry registers.
    *
    * @param knownUpToMs see `causallyStableMs` of `obsoleteLifetimes`.
    */
@@ -210,6 +205,10 @@ export class CrdtCollections implements FieldListener {
     const { records } = this;
     const stats = records.index?.statsOf(key);
     if (!stats?.needsSweep) return NOTHING_TO_SWEEP;
+    const lost = stats.hasHiddenFields
+      ? this.#sweepOf(key, Math.min(records.stringCutoffOf(key), knownUpToMs))
+      : undefined;
+    if (lost?.changes.length) return lost;
     const lifetimes = records.lifetimesOf(key);
     const known = lifetimes.filter(({ sinceMs }) => sinceMs <= knownUpToMs);
     const latestCutoffMs =
@@ -217,14 +216,24 @@ export class CrdtCollections implements FieldListener {
     const cutoffMs = latestCutoffMs <= knownUpToMs ? latestCutoffMs : stats.unsweptCutoffMs;
     if (cutoffMs > knownUpToMs) return NOTHING_TO_SWEEP;
     const limit = stats.expiredBeforeMs >= cutoffMs ? Math.min(FIELDS_PER_SWEEP, stats.expired) : FIELDS_PER_SWEEP;
-    const expired = cutoffMs === 0 ? [] : [...records.someOf(key, limit, field => records.hasExpired(field, cutoffMs))];
-    const deletes = expired.length === FIELDS_PER_SWEEP ? 'some' : 'all';
-    if (deletes === 'all') stats.unsweptCutoffMs = stats.cutoffMs;
+    const expired = this.#sweepOf(key, cutoffMs, cutoffMs === 0 ? 0 : limit);
+    if (expired.deletes === 'all') stats.unsweptCutoffMs = stats.cutoffMs;
     records.index!.put(key, stats);
-    if (expired.length > 0) return { changes: expired.map(({ name }) => deletionOf(fieldKeyOf(key, name))), deletes };
+    if (expired.changes.length > 0) return expired;
     const obsolete = latestCutoffMs === cutoffMs ? obsoleteLifetimes(lifetimes, knownUpToMs, stats.fields > 0) : [];
     if (obsolete.length === 0) return NOTHING_TO_SWEEP;
     return { changes: obsolete.map(each => expiryDeletionOf(key, each)), deletes: 'expiry' };
+  }
+
+  #sweepOf(key: Buffer, cutoffMs: number, limit = FIELDS_PER_SWEEP): SweepStep {
+    const fields = this.records.someOf(key, limit, field => this.records.hasExpired(field, cutoffMs));
+    const changes = Array.from(fields, ({ name }) => deletionOf(fieldKeyOf(key, name)));
+    return { changes, deletes: changes.length === FIELDS_PER_SWEEP ? 'some' : 'all' };
+  }
+
+  /** Whether this is the record of a string that must stay, even as a tombstone, or fields would return. */
+  hidesFields(slot: number, recordKey: Uint8Array): boolean {
+    return this.has(slot, recordKey) && this.records.index!.statsOf(recordKey)!.hasHiddenFields;
   }
 
   /** Schedules the key's next step at once, after a step that deleted only `some` fields. */

@@ -121,7 +121,8 @@ export class FieldIndex implements CollectionRecords {
     this.#count(slot, key, stats, 1);
     const storedMs = ref === NO_RECORD ? NEVER : this.entries.records.expiryAtMs(ref);
     const sweepAtMs = dueAtMs ?? (before?.needsSweep ? storedMs : ALREADY_DUE);
-    const atMs = stats.hasStaleExpiry ? sweepAtMs : stats.needsSweep ? Math.min(sweepAtMs, stats.atMs) : stats.atMs;
+    const willExpire = stats.atMs !== NEVER && !stats.hasPassed;
+    const atMs = !stats.needsSweep ? stats.atMs : willExpire ? Math.min(sweepAtMs, stats.atMs) : sweepAtMs;
     const held = ref === NO_RECORD ? NO_NAMES : this.entries.records.valueView(ref);
     if (atMs === storedMs && held.length >= stats.byteLength) return stats.write(held);
     const value = held.length > stats.byteLength ? Buffer.from(held) : Buffer.allocUnsafe(stats.byteLength);

@@ -62,13 +62,25 @@ export class FieldIndexer implements FieldObserver {
     const bytes = asBuffer(fieldKey);
     const [key, name] = [clientKeyOf(bytes), nameIn(bytes)];
     this.#records.index ??= new FieldIndex(this.#store);
-    const stats = this.#records.index.statsOf(key) ?? new CollectionStats();
+    const stats = this.#records.index.statsOf(key) ?? this.#withString(key, new CollectionStats());
     if (ref !== NO_RECORD) stats.newest = Math.max(stats.newest, this.#store.records.newestStampOf(ref));
     if (name.length === 0) this.#mapChanged(key, stats, ref);
     // Otherwise it is a copy, which counts once the map is promoted.
     else if (!stats.isMap) this.#recordChanged(key, stats, name, hash, ref);
     this.#before = undefined;
     this.#mapBefore = undefined;
+  }
+
+  stringChanged(slot: number, bytes: Uint8Array): void {
+    if (!this.#records.hasRecordsOf(slot, bytes)) return;
+    const [key, index] = [asBuffer(bytes), this.#records.index!];
+    index.put(key, this.#withString(key, index.statsOf(key)!));
+  }
+
+  #withString(key: Buffer, stats: CollectionStats): CollectionStats {
+    stats.hasString = this.#records.stringCutoffOf(key) > 0 ? 1 : 0;
+    this.#records.countExpired(key, stats, stats.detectedCutoffMs);
+    return stats;
   }
 
   #recordChanged(key: Buffer, stats: CollectionStats, name: Buffer, hash: number, ref: RecordRef): void {
@@ -151,7 +163,7 @@ export class FieldIndexer implements FieldObserver {
 
   #expiryChanged(key: Buffer, stats: CollectionStats): void {
     stats.setLifetimes(this.#records.lifetimesOf(key));
-    this.#records.countExpired(key, stats, stats.hasPassed ? stats.atMs : stats.cutoffMs);
+    this.#records.countExpired(key, stats, stats.detectedCutoffMs);
   }
 
   slotDropped(slot: number): void {

@@ -30,7 +30,7 @@ export interface VisibleRecords {
   /** Undefined if no field is visible. */
   readonly type: CrdtType | undefined;
   readonly size: number;
-  /** The expiry cutoff: fields written before this time have expired. */
+  /** Fields written before this time have expired with the key, or have lost against a string. */
   readonly cutoffMs: number;
   /** Fields whose own expiry is at or before this time are hidden too. */
   readonly nowMs: number;
@@ -211,8 +211,8 @@ export class FieldRecords {
    */
   visibleOf(key: Buffer, stats: CollectionStats | undefined, nowMs: number): VisibleRecords {
     if (stats === undefined) return NOTHING_VISIBLE;
-    const cutoffMs = cutoffOf(stats, nowMs);
-    if (this.countExpired(key, stats, cutoffMs)) this.index!.put(key, stats);
+    if (this.countExpired(key, stats, cutoffOf(stats, nowMs))) this.index!.put(key, stats);
+    const cutoffMs = stats.expiredBeforeMs;
     const size = stats.fields - stats.expired - this.#countDue(key, cutoffMs, nowMs);
     if (size === 0) return { ...NOTHING_VISIBLE, cutoffMs };
     if (stats.isOfOneType)
@@ -235,11 +235,27 @@ export class FieldRecords {
   }
 
   /**
+   * A string wins against the fields that are written before it expires, so those count as expired. A node that knows
+   * the string writes none: they are older, or concurrent.
+   *
+   * @returns that time; 0 if the key has no string, or a deleted one.
+   */
+  stringCutoffOf(key: Buffer): number {
+    const { records } = this.store;
+    const ref = this.find(key);
+    if (ref === NO_RECORD) return 0;
+    const atMs = records.expiryAtMs(ref);
+    return atMs > NEVER ? Math.floor(atMs) : records.hasValue(ref) ? Number.POSITIVE_INFINITY : 0;
+  }
+
+  /**
    * Recounts `stats.expired`. Usually all fields have expired, and none is visited.
    *
+   * @param byExpiryMs the cutoff that the key's expiry registers give.
    * @returns whether the stats have changed.
    */
-  countExpired(key: Buffer, stats: CollectionStats, cutoffMs: number): boolean {
+  countExpired(key: Buffer, stats: CollectionStats, byExpiryMs: number): boolean {
+    const cutoffMs = stats.hasString ? Math.max(byExpiryMs, this.stringCutoffOf(key)) : byExpiryMs;
     if (cutoffMs === stats.expiredBeforeMs) return false;
     if (stats.lastWriteMs < cutoffMs) stats.expired = stats.fields;
     else if (stats.expired > 0 || cutoffMs > stats.expiredBeforeMs)

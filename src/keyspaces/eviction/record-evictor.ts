@@ -275,6 +275,7 @@ export class RecordEvictor implements Eviction {
       const all = liveRecordsOf(keyspace, key);
       // An expired string or the remains of a collection say nothing about the key that has taken their name.
       const isReplaced = isString !== hasLiveString(keyspace.store, key, this.#host.clock.wallMs());
+      if (isReplaced && isString && keyspace.collections.hidesFields(slot, key)) continue;
       const records = isReplaced ? all.filter(recordKey => recordKey.equals(key) === isString) : all;
       this.#evict(slot, key, records);
       if (records.length === 0 || records.length < all.length) continue;

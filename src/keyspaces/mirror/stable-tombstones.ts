@@ -69,7 +69,7 @@ export class StableTombstones {
 
   /** @returns the number of records examined, at least 1. */
   #removeSome(limit: number, stableUpTo: Stamp): number {
-    const { store } = this.#keyspace;
+    const { store, collections } = this.#keyspace;
     const wallMs = this.#clock.wallMs();
     const stable: { readonly hash: number; readonly key: Buffer }[] = [];
     let visited = 1;
@@ -80,7 +80,8 @@ export class StableTombstones {
       if (endStamp <= stableUpTo) stable.push({ hash, key: store.records.keyOf(ref) });
       else this.#stability.reach(endStamp);
     });
-    for (const { hash, key } of stable) store.remove(this.#slot, hash, key);
+    for (const { hash, key } of stable)
+      if (!collections.hidesFields(this.#slot, key)) store.remove(this.#slot, hash, key);
     this.#hash = Math.max(0, next);
     if (next < 0) this.#slot = store.accounts.tombstoneSlots.firstFrom(this.#slot + 1);
     return visited;

@@ -55,17 +55,22 @@ function differenceOf(
   const leavesTombstone = history.isDeleted && deletesMissingKeys;
   if (found === undefined && (before === undefined ? leavesTombstone : isOverwrite)) return ofKey([{ kind: 'delete' }]);
   const isNew = isReplaced || before === undefined;
+  // A string that a fast clock has expired would hide the new fields. Without the string, its hidden ones would return.
+  const isUnderString =
+    before === 'string' ||
+    (before === undefined && found !== undefined && collections.records.stringCutoffOf(key) > nowMs);
+  const deletesString = isUnderString || leavesTombstone;
+  const deletesHidden = deletesString && state.stats?.hasHiddenFields === true;
   const edited = {
-    isReplaced,
+    isReplaced: isReplaced || deletesHidden,
     edits: collections.cache.editsOf(edits),
     size: accessed.size,
-    isOverwrite,
+    isOverwrite: isOverwrite || deletesHidden,
     expiryAtMs: isNew || found?.expiryAtMs !== accessed.expiryAtMs ? found?.expiryAtMs : undefined,
   };
   const base = before === 'string' ? { ...state, visible: { ...NOTHING_VISIBLE, cutoffMs: visible.cutoffMs } } : state;
   const changes = collections.changes.of(base, edited, lastStamp);
-  if ((before === 'string' || leavesTombstone) && typeof changes !== 'string')
-    changes.push({ key, mutation: { kind: 'delete' } });
+  if (deletesString && typeof changes !== 'string') changes.push({ key, mutation: { kind: 'delete' } });
   return changes;
 }
 

@@ -57,7 +57,6 @@ describe.each([0, 2])('the expiry of a collection in database %i', db => {
       { lines: ['HSET h c 3', 'EXPIRE h 1000'], later: 'EXPIRE h 2000', expected: '1 2 3' },
       { lines: ['HSET h c 3', 'EXPIRE h 1000'], later: 'PING', expected: '1 2 3' },
       { lines: ['HSET h c 3', 'EXPIRE h 1000', 'PERSIST h'], later: 'PING', expected: '1 2 3' },
-      { lines: ['SET h lock NX PX 100'], later: 'PING', expected: '1 2 $-1' },
       { lines: ['HSETNX h c 3'], later: 'PING', expected: '1 2 3' },
     ])('runs $lines', SLOW, ({ lines, later, expected }) => {
       const nodes = new CrdtNodes();

@@ -28,9 +28,10 @@ export function tombstonesFrom(store: RecordStore, slot: number, fromHash: numbe
  * Whether this replica holds exactly this version as a tombstone. An expired value is dropped first, so a replica that
  * reports true never sends the value again.
  */
-export function holdsTombstone({ store }: Keyspace, entry: TombstoneEntry, wallMs: number): boolean {
+export function holdsTombstone({ store, collections }: Keyspace, entry: TombstoneEntry, wallMs: number): boolean {
   const ref = recordOf(store, entry);
   if (ref === NO_RECORD || store.fieldMaps.mayOutlive(entry.slot, store.records.keyView(ref))) return false;
+  if (collections.hidesFields(entry.slot, store.records.keyView(ref))) return false;
   return (
     store.records.isTombstone(ref) ||
     store.expiry.dropExpiredValue(entry.slot, entry.hash, store.records.keyOf(ref), wallMs)
