@@ -71,6 +71,8 @@ export interface NodeHost {
   readonly keyspaceEvents: KeyspaceEvents;
   readonly workingMemory: WorkingMemory;
   readonly commandFailed: CommandFailed;
+  /** Overrides `ORDERED_FIELDS`. */
+  readonly orderedFields?: number | undefined;
   /** Set if this node is no longer a member, and so serves no client. */
   unavailableReason(): string | undefined;
   /** Runs the action at the end of this event-loop iteration. */

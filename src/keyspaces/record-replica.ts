@@ -2,6 +2,7 @@ import type { Dot } from '../cluster/clocks/vector-clock.ts';
 import type { Peer } from '../cluster/peers/peer.ts';
 import type { Placement } from '../cluster/replica-placement/placement.ts';
 import { sum } from '../lib/sum.ts';
+import { SINCE } from '../protocol/redis/log-version.ts';
 import { type LiveValue, OUT_OF_MEMORY, type Outcome, outOfMemoryOn } from '../storage/operations/outcome.ts';
 import { RecordStore } from '../storage/record-store.ts';
 import { ConflictJournal } from '../storage/records/conflict-journal.ts';
@@ -51,8 +52,15 @@ export abstract class RecordReplica {
     this.durability = host.durabilityOf(policy.durability);
     this.conflicts = new ConflictJournal(conflictJournalBytes);
     this.store = new RecordStore({ actors: host.actors, hashKey: host.hashKey, conflicts: this.conflicts, nextDot });
-    this.collections = new CrdtCollections(this.store, this.conflicts, host);
+    this.collections = new CrdtCollections(this.store, this.conflicts, host, {
+      self: host.actors.intern(host.actor),
+      hasRegisters: () => host.clusterVersion() >= SINCE.largeCollections,
+      hasWritesUpTo: (slot, dot) => this.hasWritesUpTo(slot, dot),
+    });
   }
+
+  /** As in `DeleterHost`. */
+  abstract hasWritesUpTo(slot: number, dot: Dot): boolean;
 
   /**
    * Call this before the first command or tick. Eviction and expiry replicate their deletions through the arguments.

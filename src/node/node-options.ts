@@ -54,6 +54,8 @@ export interface NodeOptions extends LeaderlessOptions {
   readonly mirrorStagingBytes?: number | undefined;
   /** Overrides the work in a slice of a mirror keyspace's merge. */
   readonly mirrorSliceUnits?: number | undefined;
+  /** Overrides `ORDERED_FIELDS`. */
+  readonly orderedFields?: number | undefined;
   readonly defaultKeyspace: number;
   /** Whether the node serves the commands of Redis Cluster. */
   readonly clusterEnabled: boolean;

@@ -431,6 +431,7 @@ export class Node implements NodeStatus {
         return this.pubsub.countTimeoutMs;
       },
       takeCensus: (query, done) => this.pubsub.takeCensus(query, done),
+      orderedFields: this.#options.orderedFields,
       calledByScript: (db, command, args) => this.clients.calledByScript(db, command, args),
       longScripts: () => this.clients.longScripts,
       initialLoad: this.initialLoad,

@@ -90,6 +90,8 @@ export function simulate(options: Partial<SimulationOptions> = {}): SimulationRe
     mirrorStagingBytes: all.seed % 2 === 0 ? (hasFields ? 262_144 : 8_192) : undefined,
     // Two seeds in four merge in such small slices that faults and clients often meet a merge in progress.
     mirrorSliceUnits: all.seed % 4 < 2 ? (hasFields ? 500 : 1) : undefined,
+    // Every third seed deletes even small collections with one record.
+    orderedFields: all.seed % 3 === 0 ? 3 : undefined,
   });
   const workload = workloadOf(world, all);
   const simulation = new Simulation(world, all, workload);

@@ -1,6 +1,8 @@
 import { describe, test } from 'vitest';
 import { CollectionChanges } from '../../src/keyspaces/crdt/collection-changes.ts';
+import { CollectionDeleter } from '../../src/keyspaces/crdt/collection-deleter.ts';
 import { CrdtCollections } from '../../src/keyspaces/crdt/crdt-collections.ts';
+import { DeletedWrites } from '../../src/keyspaces/crdt/deletion-crdt.ts';
 import { valueOfExpiry } from '../../src/keyspaces/crdt/expiry-crdt.ts';
 import { FieldIndexer } from '../../src/keyspaces/crdt/field-indexer.ts';
 import type { FieldRecords, KeyState } from '../../src/keyspaces/crdt/field-records.ts';
@@ -11,7 +13,7 @@ import {
   type RecordChange,
 } from '../../src/keyspaces/crdt/record-changes.ts';
 import { TombstoneBatch } from '../../src/keyspaces/leaderless/tombstones/tombstone-batch.ts';
-import { fieldKeyOf, isFieldKey } from '../../src/lib/field-key.ts';
+import { clientKeyOf, fieldKeyOf, isFieldKey } from '../../src/lib/field-key.ts';
 import { type FaultRates, NO_FAULTS, type SimulationOptions } from '../../src/sim/index.ts';
 import { NO_RECORD, RecordStore } from '../../src/storage/record-store.ts';
 import { DELETED, NEVER } from '../../src/storage/records/record.ts';
@@ -99,7 +101,7 @@ describe('the simulator catches within 50 seeds', () => {
       const step = sweep.call(this, key, knownUpToMs);
       const registers = this.records.lifetimesOf(key);
       if (step.changes.length === 0) return step;
-      return { changes: registers.map(each => expiryDeletionOf(key, each)), deletes: 'expiry' };
+      return { changes: registers.map(each => expiryDeletionOf(key, each)), deletes: 'registers' };
     };
     plant(CrdtCollections.prototype, 'sweep', { value: hasty });
     // If the key has been recreated with a long TTL, the fields stay hidden, but are never deleted.
@@ -136,6 +138,34 @@ describe('the simulator catches within 50 seeds', () => {
       return [...changes, expiryChangeOf(key, 0, expiry, nowMs)];
     });
     expectCaught([kind, 'stale-read'], briefly(1, 3));
+  });
+
+  test('a deletion register that also removes later writes', SLOW, () => {
+    const { covers } = DeletedWrites.prototype;
+    const greedy: typeof covers = function (this: DeletedWrites, write) {
+      return covers.call(this, { ...write, stamp: 1 });
+    };
+    plant(DeletedWrites.prototype, 'covers', { value: greedy });
+    expectCaught(['stale-read', 'lost-write', 'divergence', 'wrong-sum'], briefly(1, 3));
+  });
+
+  test('a deletion register that is removed before its fields', SLOW, () => {
+    const { owedChangesOf } = CollectionDeleter.prototype;
+    const hasty: typeof owedChangesOf = function (this: CollectionDeleter, key) {
+      return owedChangesOf.call(this, key).length === 0 ? [] : registersOf(this, key);
+    };
+    const registers = new WeakMap<CollectionDeleter, RecordChange[]>();
+    const registersOf = (deleter: CollectionDeleter, key: Buffer): RecordChange[] =>
+      (registers.get(deleter) ?? []).filter(change => key.equals(clientKeyOf(change.key))).slice(-1);
+    const { changesOf } = CollectionDeleter.prototype;
+    const noting: typeof changesOf = function (this: CollectionDeleter, ...args) {
+      const changes = changesOf.apply(this, args);
+      if (changes[0]?.mutation.kind === 'set') registers.getOrInsert(this, []).push(deletionOf(changes[0].key));
+      return changes;
+    };
+    plant(CollectionDeleter.prototype, 'changesOf', { value: noting });
+    plant(CollectionDeleter.prototype, 'owedChangesOf', { value: hasty });
+    expectCaught(['stale-read', 'come-back'], briefly(1, 3));
   });
 
   test('a flush that leaves the fields', SLOW, () => {

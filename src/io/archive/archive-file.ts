@@ -25,7 +25,7 @@ import type { Positions } from './positions.ts';
 import type { TimeRange } from './time-range.ts';
 
 /** Covers the files and the layout of their entries, so it must rise with `STORE_SCHEMA` if that changes. */
-export const ARCHIVE_FORMAT = 2;
+export const ARCHIVE_FORMAT = 3;
 
 const FORMAT_AT = 4;
 const LENGTH_AT = 5;

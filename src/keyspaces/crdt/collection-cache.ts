@@ -36,6 +36,7 @@ const ENTRY_BYTES = 128;
 export interface CacheHost {
   readonly random: Random;
   readonly workingMemory: WorkingMemory;
+  readonly orderedFields?: number | undefined;
 }
 
 /** An undefined value deletes the field. */

@@ -2,6 +2,7 @@ import { type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import type { ConflictJournal } from '../../storage/records/conflict-journal.ts';
 import { NEVER } from '../../storage/records/record.ts';
+import type { CollectionDeleter } from './collection-deleter.ts';
 import {
   cutoffOf,
   hasPassed,
@@ -12,7 +13,7 @@ import {
   valueOfExpiry,
 } from './expiry-crdt.ts';
 import { idOfName } from './field-names.ts';
-import { deadlineOf, type FieldRecords, isDue, type KeyState } from './field-records.ts';
+import { deadlineOf, type FieldRecords, isDue, type KeyState, type LiveField } from './field-records.ts';
 import type { FieldEdit, KeyEdits } from './key-edits.ts';
 import {
   FIELD_IS_TOO_LONG,
@@ -47,8 +48,10 @@ export interface EditedCollection extends Pick<KeyEdits, 'isReplaced'> {
 export class CollectionChanges {
   readonly #records: FieldRecords;
   readonly #conflicts: ConflictJournal;
+  readonly #deleter: CollectionDeleter;
 
-  constructor(records: FieldRecords, conflicts: ConflictJournal) {
+  constructor(records: FieldRecords, conflicts: ConflictJournal, deleter: CollectionDeleter) {
+    this.#deleter = deleter;
     this.#records = records;
     this.#conflicts = conflicts;
   }
@@ -98,34 +101,43 @@ export class CollectionChanges {
    * - The client asked to overwrite the key. Removing all visible fields, as `SPOP` may, does not count.
    * - The write increments an expired field, which must start from 0.
    * - A replica is down, so nothing is swept, and expired fields have piled up while the key was recreated repeatedly.
+   *   A write then deletes more of them than it adds.
    */
   #deletionsBefore(
-    { key, nowMs, stats, visible }: KeyState,
+    state: KeyState,
     isReplaced: boolean,
     isOverwrite: boolean,
     written: readonly FieldEdit[],
   ): RecordChange[] {
+    const { key, nowMs, stats, visible } = state;
+    const { cutoffMs } = visible;
     const records = this.#records;
     if (stats === undefined || !(isReplaced || visible.hidesOtherType || stats.expired > 0)) return [];
-    const namesWith = (isIncrement: boolean): Buffer[] =>
-      written.filter(({ origin }) => (origin === 'sum') === isIncrement).map(({ name }) => name);
+    const idsWith = (isIncrement: boolean): Map<string, Buffer> =>
+      new Map(
+        written.filter(({ origin }) => (origin === 'sum') === isIncrement).map(({ name }) => [idOfName(name), name]),
+      );
+    const overwritten = idsWith(false);
+    const mayHaveOthers = visible.hidesOtherType || (isReplaced && visible.type === undefined);
+    const others = mayHaveOthers
+      ? records
+          .unexpiredOf(key, cutoffMs, type => type !== visible.type)
+          .take(MAX_FIELDS)
+          .toArray()
+      : [];
+    for (const field of others)
+      if (!isDue(field, nowMs)) this.#conflicts.add(fieldKeyOf(key, field.name), field.dot, Buffer.from(field.value));
+    if (isReplaced && isOverwrite) return this.#deleter.changesOf(state, name => overwritten.has(idOfName(name)));
     const toDelete = new Map<string, Buffer>();
-    const hasTooManyExpired = stats.expired > MAX_FIELDS && stats.expiredBeforeMs === stats.cutoffMs;
-    for (const field of isReplaced || visible.hidesOtherType || hasTooManyExpired ? records.fieldsOf(key) : []) {
-      const hasExpired = records.hasExpired(field, visible.cutoffMs);
-      const isOfOtherType = !hasExpired && !records.isVisible(field, visible);
-      const fieldKey = fieldKeyOf(key, field.name);
-      if (isOfOtherType && !isDue(field, nowMs)) this.#conflicts.add(fieldKey, field.dot, Buffer.from(field.value));
-      const mustDelete = hasExpired ? isOverwrite || hasTooManyExpired : isReplaced || isOfOtherType;
-      if (mustDelete) toDelete.set(idOfName(field.name), fieldKey);
-    }
-    for (const name of namesWith(false)) toDelete.delete(idOfName(name));
-    for (const name of namesWith(true)) {
-      const field = records.liveField(key, name);
-      if (field !== undefined && records.hasExpired(field, visible.cutoffMs))
-        toDelete.set(idOfName(name), fieldKeyOf(key, name));
-    }
-    return [...toDelete.values()].map(deletionOf);
+    const add = (fields: Iterable<LiveField>): void => {
+      for (const { name } of fields) if (!overwritten.has(idOfName(name))) toDelete.set(idOfName(name), name);
+    };
+    add(isReplaced ? records.unexpiredOf(key, cutoffMs) : others);
+    if (stats.expired > MAX_FIELDS && stats.cutoffMs > 0 && cutoffMs === stats.cutoffMs)
+      add(records.expiredOf(key, cutoffMs).take(2 * written.length));
+    const incremented = [...idsWith(true).values()].flatMap(name => records.liveField(key, name) ?? []);
+    add(incremented.filter(field => records.hasExpired(field, cutoffMs)));
+    return Array.from(toDelete.values(), name => deletionOf(fieldKeyOf(key, name)));
   }
 
   /** An already deleted field is deleted again: too few replicas may have acknowledged the first deletion. */

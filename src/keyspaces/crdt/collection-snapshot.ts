@@ -28,7 +28,8 @@ export class CollectionSnapshot {
   #preservedBytes = 0;
 
   /** The key must hold a collection. */
-  constructor(store: RecordStore, records: FieldRecords, { key, stats, visible }: KeyState, hasFieldExpiry: boolean) {
+  constructor(store: RecordStore, records: FieldRecords, state: KeyState, hasFieldExpiry: boolean) {
+    const { key, stats, visible } = state;
     this.slot = slotOf(key);
     this.#key = Buffer.from(key);
     this.#type = visible.type!;
@@ -39,7 +40,7 @@ export class CollectionSnapshot {
       earliestMs === NEVER
         ? beginTable(this.#out, this.#type, visible.size)
         : beginExpiringHash(this.#out, visible.size, earliestMs);
-    for (const { name, value, dot } of records.someOf(key, visible.size, field => records.isVisible(field, visible)))
+    for (const { name, value, dot } of records.visibleFieldsOf(state))
       if (stats!.isMap) this.#write(name, value, NEVER);
       else this.#pending.getOrInsertComputed(store.hashOf(fieldKeyOf(key, name)), () => []).push(dot.stamp);
   }

@@ -1,16 +1,16 @@
-import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import { type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Digest } from '../../storage/merkle/contribution.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { CRDT_TYPES } from '../../storage/records/value-type.ts';
 import { type KeyExpiry, type Lifetime, resolveLifetimes } from './expiry-crdt.ts';
-import { typeOfName } from './field-names.ts';
+import type { Write } from './write-order.ts';
 
 /** What a live record contributes to a collection's stats. */
-export interface LiveRecord {
+export interface LiveRecord extends Write {
   readonly digest: Digest;
   readonly bytes: number;
-  /** The physical time of its timestamp. */
-  readonly writeMs: number;
+  /** Whether a deletion register covers it. */
+  readonly isDeleted: boolean;
 }
 
 export const STATS_BYTES = 88;
@@ -43,12 +43,16 @@ export class CollectionStats implements KeyExpiry {
   hasPassed = 0;
   /** 1 while the key also has a string, even an expired one (`FieldRecords.stringCutoffOf`). */
   hasString = 0;
+  /** 1 while the key has a live deletion register. */
+  hasDeletions = 0;
+  /** 1 once the names are indexed in `write-order.ts`. */
+  isOrdered = 0;
   bytes = 0;
   /** The highest timestamp in any of the records. */
   newest: Stamp = 0;
   /** No live field was written after this time. */
   lastWriteMs = 0;
-  /** The number of live fields written before `expiredBeforeMs`. */
+  /** The number of live fields written before `expiredBeforeMs`, or covered by a deletion register. */
   expired = 0;
   /** The `cutoffMs` for which `expired` was last counted (`FieldRecords.visibleOf`). */
   expiredBeforeMs = 0;
@@ -79,6 +83,8 @@ export class CollectionStats implements KeyExpiry {
     stats.hasPassed = (WORDS[7]! >> 3) & 1;
     stats.isMap = (WORDS[7]! >> 4) & 1;
     stats.hasString = (WORDS[7]! >> 5) & 1;
+    stats.hasDeletions = (WORDS[7]! >> 6) & 1;
+    stats.isOrdered = (WORDS[7]! >> 7) & 1;
     stats.bytes = DOUBLES[0]!;
     stats.newest = DOUBLES[1]!;
     stats.lastWriteMs = DOUBLES[2]!;
@@ -104,8 +110,8 @@ export class CollectionStats implements KeyExpiry {
     WORDS[4] = this.digestLow;
     WORDS[5] = this.digestHigh;
     WORDS[6] = this.expired;
-    WORDS[7] =
-      this.expiries | (this.hasLifetimes << 2) | (this.hasPassed << 3) | (this.isMap << 4) | (this.hasString << 5);
+    WORDS[7] = this.expiries | (this.hasLifetimes << 2) | (this.hasPassed << 3) | (this.isMap << 4);
+    WORDS[7] |= (this.hasString << 5) | (this.hasDeletions << 6) | (this.isOrdered << 7);
     DOUBLES[0] = this.bytes;
     DOUBLES[1] = this.newest;
     DOUBLES[2] = this.lastWriteMs;
@@ -118,6 +124,15 @@ export class CollectionStats implements KeyExpiry {
 
   get fields(): number {
     return this.hash + this.set + this.zset;
+  }
+
+  get hasLiveRecords(): boolean {
+    return this.fields + this.expiries + this.hasDeletions > 0;
+  }
+
+  /** Whether the key has a register besides its first expiry. Other replicas cannot guess the name. */
+  get hasOtherRegisters(): boolean {
+    return this.hasLifetimes + this.hasDeletions > 0;
   }
 
   /** The digest of the live records. Replicas with equal digests show the same contents. */
@@ -160,9 +175,10 @@ export class CollectionStats implements KeyExpiry {
 
   /**
    * Whether the sweeper has something to delete: a spent expiry, registers and fields from before the key was recreated,
-   * or fields that have lost against a string.
+   * fields that have lost against a string, or a deletion register.
    */
   get needsSweep(): boolean {
+    if (this.hasDeletions) return true;
     return this.hasStaleExpiry || this.expiries > 1 || (this.cutoffMs > 0 && this.expired > 0) || this.hasHiddenFields;
   }
 
@@ -170,14 +186,14 @@ export class CollectionStats implements KeyExpiry {
     return CRDT_TYPES.some(type => this[type] === this.fields);
   }
 
-  add(name: Uint8Array, record: LiveRecord): void {
-    if (typeOfName(name) !== undefined)
-      this.lastWriteMs = this.fields === 0 ? record.writeMs : Math.max(this.lastWriteMs, record.writeMs);
-    this.#count(name, record, 1);
+  add(record: LiveRecord): void {
+    if (record.type !== undefined)
+      this.lastWriteMs = Math.max(this.fields === 0 ? 0 : this.lastWriteMs, wallMsOf(record.stamp));
+    this.#count(record, 1);
   }
 
-  remove(name: Uint8Array, record: LiveRecord): void {
-    this.#count(name, record, -1);
+  remove(record: LiveRecord): void {
+    this.#count(record, -1);
   }
 
   /** @param lifetimes the live expiry registers. */
@@ -191,10 +207,9 @@ export class CollectionStats implements KeyExpiry {
     this.unsweptCutoffMs = Math.min(this.unsweptCutoffMs || cutoffMs, cutoffMs);
   }
 
-  #count(name: Uint8Array, { digest, bytes, writeMs }: LiveRecord, change: 1 | -1): void {
-    const type = typeOfName(name);
+  #count({ type, stamp, isDeleted, digest, bytes }: LiveRecord, change: 1 | -1): void {
     if (type !== undefined) this[type] += change;
-    if (type !== undefined && writeMs < this.expiredBeforeMs) this.expired += change;
+    if (type !== undefined && (isDeleted || wallMsOf(stamp) < this.expiredBeforeMs)) this.expired += change;
     this.bytes += change * bytes;
     this.digestLow = (this.digestLow ^ digest[0]) >>> 0;
     this.digestHigh = (this.digestHigh ^ digest[1]) >>> 0;

@@ -13,11 +13,12 @@ import type { ConflictJournal } from '../../storage/records/conflict-journal.ts'
 import { NEVER } from '../../storage/records/record.ts';
 import { type CachedField, type CacheHost, CollectionCache } from './collection-cache.ts';
 import { CollectionChanges } from './collection-changes.ts';
+import { CollectionDeleter, type DeleterHost } from './collection-deleter.ts';
 import { cutoffOf, obsoleteLifetimes, pendingExpiryOf, resolveLifetimes } from './expiry-crdt.ts';
 import { ALREADY_DUE } from './field-index.ts';
 import { FieldIndexer, type FieldListener } from './field-indexer.ts';
-import { FieldRecords, type KeyState } from './field-records.ts';
-import { MAX_FIELDS, TOO_MANY_FIELDS, tooLittleMemory } from './limits.ts';
+import { FieldRecords, type KeyState, type LiveField } from './field-records.ts';
+import { fieldsMs, MAX_FIELDS, TOO_MANY_FIELDS, tooLittleMemory } from './limits.ts';
 import { PagedDumps } from './paged-dumps.ts';
 import { deletionOf, expiryDeletionOf, type RecordChange } from './record-changes.ts';
 
@@ -34,11 +35,14 @@ const LARGE_VALUE_BYTES = 8 << 10;
 /** The limit of fields that one sweep step deletes. */
 export const FIELDS_PER_SWEEP = 1_000;
 
+/** How long the sweeper leaves deleted fields to their deleter, in addition to the time that their number takes. */
+const DELETER_MS = 10_000;
+
 /** One step in the garbage collection of an expired collection. */
 export interface SweepStep {
   readonly changes: readonly RecordChange[];
-  /** `some` or `all` of the expired fields, or `expiry` registers. */
-  readonly deletes: 'some' | 'all' | 'expiry';
+  /** `some` or `all` of the expired fields, or `registers`. */
+  readonly deletes: 'some' | 'all' | 'registers';
 }
 
 const NOTHING_TO_SWEEP: SweepStep = { changes: [], deletes: 'all' };
@@ -65,6 +69,7 @@ export function collectionTime(wallMs: number, stamps: HybridClock): number {
 export class CrdtCollections implements FieldListener {
   readonly records: FieldRecords;
   readonly changes: CollectionChanges;
+  readonly deleter: CollectionDeleter;
   readonly dumps: PagedDumps;
   readonly #store: RecordStore;
   readonly #host: CacheHost;
@@ -74,12 +79,14 @@ export class CrdtCollections implements FieldListener {
     store: RecordStore,
     conflicts: ConflictJournal,
     host: CacheHost = { workingMemory: new WorkingMemory(), random: new SeededRandom(0) },
+    deleterHost?: DeleterHost,
   ) {
     this.#host = host;
     this.#store = store;
-    this.records = new FieldRecords(store, key => this.uncache(key));
+    this.records = new FieldRecords(store, key => this.uncache(key), host.orderedFields);
     store.fieldObserver = new FieldIndexer(store, this.records, this);
-    this.changes = new CollectionChanges(this.records, conflicts);
+    this.deleter = new CollectionDeleter(this.records, deleterHost);
+    this.changes = new CollectionChanges(this.records, conflicts, this.deleter);
     this.dumps = new PagedDumps(store, this.records, host.workingMemory);
   }
 
@@ -112,15 +119,20 @@ export class CrdtCollections implements FieldListener {
     return this.records.hasRecordsOf(slot, key);
   }
 
-  /** The number of the key's live fields, including hidden ones: the records that a `DEL` writes. */
+  /** The number of the key's live fields, including hidden ones. */
   fieldCount(slot: number, key: Uint8Array): number {
     return this.has(slot, key) ? this.records.index!.statsOf(key)!.fields : 0;
+  }
+
+  /** The most records that a `DEL` of the key usually writes. */
+  deletionSize(slot: number, key: Uint8Array): number {
+    return Math.min(this.fieldCount(slot, key), MAX_FIELDS);
   }
 
   /** The digest of the key's live records; undefined if it has none. */
   digestOf(key: Uint8Array): Digest | undefined {
     const stats = this.records.index?.statsOf(key);
-    return stats === undefined || stats.fields + stats.expiries === 0 ? undefined : stats.digest;
+    return stats?.hasLiveRecords ? stats.digest : undefined;
   }
 
   stateOf(bytes: Uint8Array, nowMs: number): KeyState {
@@ -143,9 +155,9 @@ export class CrdtCollections implements FieldListener {
   /** Its first fields determine the encoding, so a large collection is not fully loaded. */
   #encodingOf(state: KeyState): string | undefined {
     const { cache, records } = this;
-    const { key, visible } = state;
+    const { key } = state;
     if (cache.has(state)) return cache.find(key)!.encoding;
-    const fields = records.someOf(key, MAX_COMPACT_FIELDS + 1, field => records.isVisible(field, visible));
+    const fields = records.visibleFieldsOf(state).take(MAX_COMPACT_FIELDS + 1);
     cache.drop(key);
     cache.put(
       key,
@@ -191,13 +203,13 @@ export class CrdtCollections implements FieldListener {
     if (isOfCollection && (mutation.atMs === NEVER || mutation.atMs > nowMs))
       return [this.changes.ofExpiry(state, mutation.atMs)];
     this.#cache?.drop(key);
-    const deletions = this.records.fieldsOf(key).map(({ name }) => deletionOf(fieldKeyOf(key, name)));
+    const deletions = this.deleter.changesOf(state);
     return isOfCollection ? deletions : [{ key, mutation }, ...deletions];
   }
 
   /**
-   * The next step in the garbage collection of an expired key: first the fields that have lost against a string, then
-   * its expired fields, then obsolete expiry registers.
+   * The next step in the garbage collection of an expired key: first the fields that a deletion or a string has
+   * removed, then deletion registers, then its expired fields, then obsolete expiry registers.
    *
    * @param knownUpToMs see `causallyStableMs` of `obsoleteLifetimes`.
    */
@@ -205,30 +217,34 @@ export class CrdtCollections implements FieldListener {
     const { records } = this;
     const stats = records.index?.statsOf(key);
     if (!stats?.needsSweep) return NOTHING_TO_SWEEP;
-    const lost = stats.hasHiddenFields
-      ? this.#sweepOf(key, Math.min(records.stringCutoffOf(key), knownUpToMs))
-      : undefined;
-    if (lost?.changes.length) return lost;
+    const deletions = records.deletionsOf(key);
+    if (stats.hasHiddenFields || deletions !== undefined) {
+      const removed = sweepOf(key, records.expiredOf(key, Math.min(records.stringCutoffOf(key), knownUpToMs)));
+      if (removed.changes.length > 0) return removed;
+    }
+    if (deletions !== undefined && wallMsOf(deletions.newestStamp) <= knownUpToMs)
+      return { changes: deletions.names.map(name => deletionOf(fieldKeyOf(key, name))), deletes: 'registers' };
     const lifetimes = records.lifetimesOf(key);
     const known = lifetimes.filter(({ sinceMs }) => sinceMs <= knownUpToMs);
     const latestCutoffMs =
       known.length === 0 ? Number.POSITIVE_INFINITY : cutoffOf(resolveLifetimes(known), knownUpToMs);
     const cutoffMs = latestCutoffMs <= knownUpToMs ? latestCutoffMs : stats.unsweptCutoffMs;
     if (cutoffMs > knownUpToMs) return NOTHING_TO_SWEEP;
-    const limit = stats.expiredBeforeMs >= cutoffMs ? Math.min(FIELDS_PER_SWEEP, stats.expired) : FIELDS_PER_SWEEP;
-    const expired = this.#sweepOf(key, cutoffMs, cutoffMs === 0 ? 0 : limit);
+    const isClean = cutoffMs === 0 || (stats.expiredBeforeMs >= cutoffMs && stats.expired === 0);
+    const expired = isClean ? NOTHING_TO_SWEEP : sweepOf(key, records.expiredOf(key, cutoffMs));
     if (expired.deletes === 'all') stats.unsweptCutoffMs = stats.cutoffMs;
     records.index!.put(key, stats);
     if (expired.changes.length > 0) return expired;
     const obsolete = latestCutoffMs === cutoffMs ? obsoleteLifetimes(lifetimes, knownUpToMs, stats.fields > 0) : [];
     if (obsolete.length === 0) return NOTHING_TO_SWEEP;
-    return { changes: obsolete.map(each => expiryDeletionOf(key, each)), deletes: 'expiry' };
+    return { changes: obsolete.map(each => expiryDeletionOf(key, each)), deletes: 'registers' };
   }
 
-  #sweepOf(key: Buffer, cutoffMs: number, limit = FIELDS_PER_SWEEP): SweepStep {
-    const fields = this.records.someOf(key, limit, field => this.records.hasExpired(field, cutoffMs));
-    const changes = Array.from(fields, ({ name }) => deletionOf(fieldKeyOf(key, name)));
-    return { changes, deletes: changes.length === FIELDS_PER_SWEEP ? 'some' : 'all' };
+  /** Whether the node that has deleted the key may still be writing tombstones. Only it knows what it has observed. */
+  awaitsDeleter(key: Buffer, nowMs: number): boolean {
+    const deletions = this.records.deletionsOf(key);
+    if (deletions === undefined || this.records.expiredOf(key, 0).next().done) return false;
+    return nowMs < wallMsOf(deletions.newestStamp) + DELETER_MS + fieldsMs(this.records.index!.statsOf(key)!.expired);
   }
 
   /** Whether this is the record of a string that must stay, even as a tombstone, or fields would return. */
@@ -263,4 +279,9 @@ export class CrdtCollections implements FieldListener {
     this.#cache?.dispose();
     this.#cache = undefined;
   }
+}
+
+function sweepOf(key: Buffer, fields: IteratorObject<LiveField>): SweepStep {
+  const changes = Array.from(fields.take(FIELDS_PER_SWEEP), ({ name }) => deletionOf(fieldKeyOf(key, name)));
+  return { changes, deletes: changes.length === FIELDS_PER_SWEEP ? 'some' : 'all' };
 }

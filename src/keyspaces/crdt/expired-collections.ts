@@ -20,8 +20,10 @@ const UNITS_PER_TICK = 2 * PER_SLICE.lookups;
 /**
  * Starts the next step of a key's sweep. `skipped`: another node is responsible, or it is too early. `busy`: too many
  * sweeps are in flight.
+ *
+ * @param work `owed`: `CollectionDeleter.owedChangesOf`. `due`: `CrdtCollections.sweep`.
  */
-export type Sweep = (key: Buffer) => 'begun' | 'skipped' | 'busy';
+export type Sweep = (key: Buffer, work: 'owed' | 'due') => 'begun' | 'skipped' | 'busy';
 
 /** Time between an expiry and the first attempt to sweep the key, and between two attempts. */
 export const SWEEP_AFTER_MS = 3_000;
@@ -52,8 +54,10 @@ export class ExpiredCollections {
     const { collections } = this.#keyspace;
     const { index } = collections.records;
     collections.compact();
-    if (index === undefined || nowMs === undefined) return;
     let budget = RECORDS_PER_TICK;
+    for (const key of collections.deleter.owingKeys)
+      if (budget > 0 && this.#sweep(key, 'owed') === 'begun') budget -= FIELDS_PER_SWEEP;
+    if (index === undefined || nowMs === undefined) return;
     const lastUnits = workMeter.units + UNITS_PER_TICK;
     for (const key of index.findDue(nowMs, ENTRIES_PER_TICK)) {
       const stats = index.statsOf(key);
@@ -61,7 +65,7 @@ export class ExpiredCollections {
       if (stats.atMs !== NEVER && stats.atMs <= nowMs && !stats.hasPassed) this.#markExpired(key, nowMs);
       else if (budget > 0 && workMeter.units < lastUnits) {
         index.put(key, stats, nowMs + SWEEP_AFTER_MS);
-        const status = this.#sweep(key);
+        const status = collections.awaitsDeleter(key, nowMs) ? 'skipped' : this.#sweep(key, 'due');
         if (status === 'begun') budget -= 1 + Math.min(stats.expired, FIELDS_PER_SWEEP);
         if (status !== 'busy') continue;
         index.put(key, stats, nowMs);

@@ -12,8 +12,9 @@ import { type CollectionRecords, Collections } from '../../types/collections/col
 import type { OpenCollection } from '../../types/collections/open-collection.ts';
 import { PageTable } from '../../types/collections/pages/page-table.ts';
 import { CollectionStats, STATS_BYTES } from './collection-stats.ts';
-import { EXPIRY_NAME, registerIn } from './field-names.ts';
+import { EXPIRY_NAME, isExpiryName, registerIn } from './field-names.ts';
 import { NamesByTime } from './names-by-time.ts';
+import { type Split, splitWrites, type Write } from './write-order.ts';
 
 const NO_NAMES = Buffer.alloc(0);
 
@@ -27,8 +28,8 @@ export const ALREADY_DUE = 1;
  * A local, in-memory index from each collection's key to its `CollectionStats`, the names of its live records, and the
  * time at which it next expires or needs a sweep. It is neither replicated nor persisted.
  *
- * Each entry is a record in a separate store. Its value is the stats, followed by the names encoded as a Redis set. A
- * field map has its names itself.
+ * Each entry is a record in a separate store. Its value is the stats, followed by the names encoded as a Redis set, or
+ * those of a large collection as a sorted map (`write-order.ts`). A field map has its names itself.
  */
 export class FieldIndex implements CollectionRecords {
   readonly entries: RecordStore;
@@ -85,8 +86,15 @@ export class FieldIndex implements CollectionRecords {
   /** The keys of up to `count` of the key's live records, starting at index `first`. */
   fieldKeysOf(key: Buffer, first: number, count: number): Buffer[] {
     const fieldKeys: Buffer[] = [];
-    this.#names.open(key, 'set').visit(first, count, name => fieldKeys.push(fieldKeyOf(key, name)));
+    const add = (name: Buffer): void => void fieldKeys.push(fieldKeyOf(key, name));
+    if (this.statsOf(key)?.isOrdered) this.#names.open(key, 'stream').visit(first, count, (_, name) => add(name));
+    else this.#names.open(key, 'set').visit(first, count, add);
     return fieldKeys;
+  }
+
+  /** `splitWrites` for a key whose index is ordered. The positions are valid until the key changes. */
+  split(key: Buffer, isBefore: (write: Write) => boolean): Split {
+    return splitWrites(this.#names.open(key, 'stream'), isBefore);
   }
 
   /** The names that the key's live expiry registers may have. */
@@ -94,18 +102,25 @@ export class FieldIndex implements CollectionRecords {
     return [EXPIRY_NAME, ...this.#registers.dueOf(key, Number.POSITIVE_INFINITY)];
   }
 
-  /** Call this when an expiry register comes to life or is deleted. The caller updates the stats. */
+  /** Call this when a register comes to life or is deleted. The caller updates the stats. */
   setRegister(key: Buffer, name: Buffer, isLive: boolean): void {
     this.surplus.add(slotOf(key), isLive ? 1 : -1);
-    if (registerIn(name) > 0) this.#registers.set(key, name, isLive ? registerIn(name) : NEVER);
+    if (isExpiryName(name) && registerIn(name) > 0) this.#registers.set(key, name, isLive ? registerIn(name) : NEVER);
   }
 
-  /** The key must have an entry. */
-  setName(key: Buffer, name: Buffer, hasValue: boolean): void {
-    const names = this.#names.open(key, 'set');
-    if (hasValue) names.add(name);
-    else names.delete(name);
+  /** The key must have an entry. @param orderKey from `orderKeyOf`, if its index is ordered. */
+  setName(key: Buffer, name: Buffer, hasValue: boolean, orderKey?: Buffer): void {
+    if (orderKey !== undefined && hasValue) this.#names.open(key, 'stream').set(orderKey, name);
+    else if (orderKey !== undefined) this.#names.open(key, 'stream').delete(orderKey);
+    else if (hasValue) this.#names.open(key, 'set').add(name);
+    else this.#names.open(key, 'set').delete(name);
     this.#names.commit();
+  }
+
+  /** Removes the key's names, so that they can be set in another encoding. */
+  clearNames(key: Buffer): void {
+    this.#names.replaced(this.valueInPlace(key)!, undefined);
+    this.remove(key);
   }
 
   /**

@@ -1,20 +1,25 @@
-import { wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
 import { asBuffer } from '../../lib/own-bytes.ts';
 import { sum } from '../../lib/sum.ts';
+import { keyName } from '../../protocol/redis/key-limits.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
 import type { FieldObserver } from '../../storage/observers.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
 import { type FieldMap, indexOfField, isSameField, type MappedField } from '../../storage/records/field-map.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { CachedField } from './collection-cache.ts';
+import type { CollectionDeleter } from './collection-deleter.ts';
 import { CollectionStats, type LiveRecord } from './collection-stats.ts';
+import { Deletions } from './deletion-crdt.ts';
 import { FieldIndex } from './field-index.ts';
-import { isExpiryName } from './field-names.ts';
+import { isDeletionName, isExpiryName, typeOfName } from './field-names.ts';
 import { type FieldRecords, isLive, type LiveField } from './field-records.ts';
 import { NamesByTime } from './names-by-time.ts';
+import { orderKeyOf } from './write-order.ts';
 
 /** Is notified synchronously when fields change. */
 export interface FieldListener {
+  readonly deleter: CollectionDeleter;
   /** The record is about to be replaced or removed. */
   fieldWillChange(hash: number, ref: RecordRef): void;
   /** A field that has expired with its key counts as deleted. */
@@ -54,7 +59,10 @@ export class FieldIndexer implements FieldObserver {
     if (this.#store.records.isFieldMap(ref)) this.#mapBefore = this.#store.fieldMaps.at(ref);
     else {
       this.#listener.fieldWillChange(hash, ref);
-      this.#before = this.#countedAt(hash, ref);
+      const fieldKey = this.#store.records.keyView(ref);
+      const [key, name] = [clientKeyOf(fieldKey), nameIn(fieldKey)];
+      this.#before = this.#countedAt(key, name, hash, ref);
+      if (this.#before.live?.isDeleted) this.#listener.deleter.deadFieldWillChange(key, name, ref);
     }
   }
 
@@ -86,21 +94,49 @@ export class FieldIndexer implements FieldObserver {
   #recordChanged(key: Buffer, stats: CollectionStats, name: Buffer, hash: number, ref: RecordRef): void {
     const index = this.#records.index!;
     const before = this.#before;
-    const after = ref === NO_RECORD ? undefined : this.#countedAt(hash, ref);
+    const after = ref === NO_RECORD ? undefined : this.#countedAt(key, name, hash, ref);
     stats.records += (after === undefined ? 0 : 1) - (before === undefined ? 0 : 1);
     this.#count(key, stats, name, hash, before, after);
     const [hadValue, hasValue] = [before?.live !== undefined, after?.live !== undefined];
-    if (isExpiryName(name) && hasValue !== hadValue) index.setRegister(key, name, hasValue);
+    if (typeOfName(name) === undefined && hasValue !== hadValue) index.setRegister(key, name, hasValue);
     if (isExpiryName(name)) this.#expiryChanged(key, stats);
+    else if (isDeletionName(name)) this.#deletionChanged(key, stats, name, ref);
+    const { isOrdered } = stats;
     // The names are stored in the entry, which is created with the first record and removed with the last.
-    if (hadValue && !hasValue) index.setName(key, name, false);
+    if (hadValue && (isOrdered || !hasValue))
+      index.setName(key, name, false, isOrdered ? orderKeyOf(before!.live!, hash) : undefined);
     index.put(key, stats);
-    if (hasValue && !hadValue) index.setName(key, name, true);
+    if (hasValue && (isOrdered || !hadValue))
+      index.setName(key, name, true, isOrdered ? orderKeyOf(after!.live!, hash) : undefined);
     if (after?.atMs !== before?.atMs) {
       this.#records.deadlines ??= new NamesByTime(this.#store);
       this.#records.deadlines.set(key, name, after?.atMs ?? NEVER);
     }
-    this.#listener.fieldsChanged(key, [this.#shown(name, this.#records.liveAt(name, ref), stats)]);
+    this.#listener.fieldsChanged(key, [this.#shown(name, this.#records.liveAt(key, name, ref), stats)]);
+    if (!stats.isOrdered && stats.fields >= this.#records.orderedFields) this.#order(key, stats);
+  }
+
+  #order(key: Buffer, stats: CollectionStats): void {
+    const [records, index] = [this.#records, this.#records.index!];
+    const fieldKeys = index.fieldKeysOf(key, 0, Number.POSITIVE_INFINITY);
+    index.clearNames(key);
+    stats.isOrdered = 1;
+    index.put(key, stats);
+    for (const fieldKey of fieldKeys) {
+      const name = nameIn(fieldKey);
+      const write = records.writeAt(name, records.find(fieldKey));
+      index.setName(key, name, true, orderKeyOf(write, this.#store.hashOf(fieldKey)));
+    }
+  }
+
+  #deletionChanged(key: Buffer, stats: CollectionStats, name: Buffer, ref: RecordRef): void {
+    const records = this.#records;
+    const deletions = records.deletions.getOrInsertComputed(keyName(key), () => new Deletions());
+    deletions.set(this.#store.actors, name, records.liveAt(key, name, ref));
+    stats.hasDeletions = deletions.names.length > 0 ? 1 : 0;
+    if (!stats.hasDeletions) records.deletions.delete(keyName(key));
+    records.recountExpired(key, stats);
+    this.#listener.deleter.registerChanged(key);
   }
 
   #mapChanged(key: Buffer, stats: CollectionStats, ref: RecordRef): void {
@@ -156,8 +192,8 @@ export class FieldIndexer implements FieldObserver {
     before: CountedField | undefined,
     after: CountedField | undefined,
   ): void {
-    if (before?.live !== undefined) stats.remove(name, before.live);
-    if (after?.live !== undefined) stats.add(name, after.live);
+    if (before?.live !== undefined) stats.remove(before.live);
+    if (after?.live !== undefined) stats.add(after.live);
     this.#records.setInBuckets(key, name, hash, after?.live?.digest);
   }
 
@@ -170,6 +206,8 @@ export class FieldIndexer implements FieldObserver {
     if (!this.#records.index?.entries.slots.has(slot)) return;
     this.#records.index.dropSlot(slot);
     this.#records.deadlines?.dropSlot(slot);
+    for (const name of this.#records.deletions.keys())
+      if (slotOf(Buffer.from(name, 'latin1')) === slot) this.#records.deletions.delete(name);
     this.#records.dropBuckets();
     this.#listener.fieldsDropped(slot);
   }
@@ -177,21 +215,26 @@ export class FieldIndexer implements FieldObserver {
   cleared(): void {
     this.#records.index = undefined;
     this.#records.deadlines = undefined;
+    this.#records.deletions.clear();
     this.#records.dropBuckets();
     this.#listener.fieldsDropped();
   }
 
-  #countedAt(hash: number, ref: RecordRef): CountedField {
+  #countedAt(key: Buffer, name: Buffer, hash: number, ref: RecordRef): CountedField {
     const { records, digests } = this.#store;
     if (records.isTombstone(ref)) return {};
     const digest = digests.ofRecord(hash, ref);
-    const live = { digest, bytes: records.bytesOf(ref), writeMs: wallMsOf(records.stampOf(ref)) };
+    const write = this.#records.writeAt(name, ref);
+    const { actor, stamp, type, isIncremented } = write;
+    const isDeleted = type !== undefined && this.#records.deletionsOf(key)?.deleted.covers(write) === true;
+    const live = { actor, stamp, type, isIncremented, isDeleted, digest, bytes: records.bytesOf(ref) };
     return { live, atMs: records.expiryAtMs(ref) || undefined };
   }
 
-  #countedOf(hash: number, { dot, value, expiry }: MappedField): CountedField {
+  #countedOf(hash: number, { name, dot, value, expiry }: MappedField): CountedField {
     if (value === undefined) return {};
     const digest = this.#store.digests.ofVersion(hash, dot, expiry?.dot);
-    return { live: { digest, bytes: 0, writeMs: wallMsOf(dot.stamp) } };
+    const { actor, stamp } = dot;
+    return { live: { actor, stamp, type: typeOfName(name), isIncremented: false, isDeleted: false, digest, bytes: 0 } };
   }
 }

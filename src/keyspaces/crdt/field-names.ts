@@ -14,6 +14,7 @@ import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
  *     1 · field       the value of a hash field
  *     2 · member      empty: a set member
  *     3 · member      the score as text, which `ZINCRBY` increments like `INCRBYFLOAT`
+ *     4 · actor       the writes that this process has deleted (`deletion-crdt.ts`)
  */
 
 export const EXPIRY_NAME = Buffer.of(0);
@@ -34,6 +35,16 @@ export function registerIn(expiryName: Buffer): number {
   return expiryName.length === 1 ? 0 : expiryName.readDoubleBE(1);
 }
 
+const DELETION = 4;
+
+export function isDeletionName(name: Uint8Array): boolean {
+  return name[0] === DELETION;
+}
+
+export function deletionNameOf(actor: string): Buffer {
+  return Buffer.concat([Buffer.of(DELETION), Buffer.from(actor)]);
+}
+
 export function nameOf(type: CrdtType, field: Uint8Array): Buffer {
   const name = Buffer.allocUnsafe(1 + field.length);
   name[0] = 1 + CRDT_TYPES.indexOf(type);
@@ -41,7 +52,7 @@ export function nameOf(type: CrdtType, field: Uint8Array): Buffer {
   return name;
 }
 
-/** Undefined for an expiry register. */
+/** Undefined for a register. */
 export function typeOfName(name: Uint8Array): CrdtType | undefined {
   return CRDT_TYPES[name[0]! - 1];
 }

@@ -9,12 +9,16 @@ import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/recor
 import { indexOfField, type MappedField } from '../../storage/records/field-map.ts';
 import { type Expiry, NEVER, type StoredRecord } from '../../storage/records/record.ts';
 import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
+import type { Span } from '../../types/collections/interfaces.ts';
 import type { CollectionStats } from './collection-stats.ts';
+import type { Deletions } from './deletion-crdt.ts';
 import { cutoffOf, hasPassed, type Lifetime, lifetimeIn } from './expiry-crdt.ts';
 import { FieldBuckets, MAX_BUCKETS } from './field-buckets.ts';
 import type { FieldIndex } from './field-index.ts';
 import { isExpiryName, registerIn, typeOfName } from './field-names.ts';
+import { ORDERED_FIELDS } from './limits.ts';
 import type { NamesByTime } from './names-by-time.ts';
+import { type Split, sizeOfSpans, type Write } from './write-order.ts';
 
 /** A collection's record that is not a tombstone, on its own or in a field map. Valid until the store changes. */
 export interface LiveField {
@@ -23,6 +27,8 @@ export interface LiveField {
   readonly value: Buffer;
   /** Only a hash field may have an expiry of its own. */
   readonly expiry: Expiry | undefined;
+  /** Whether a deletion register covers it. It then counts as expired. */
+  readonly isDeleted?: boolean;
 }
 
 /** The part of a key's records that is visible to clients. */
@@ -54,7 +60,7 @@ export interface KeyState {
   readonly visible: VisibleRecords;
 }
 
-/** Names that `someOf` reads from the index at a time. */
+/** Names that `inSpans` reads from the index at a time. */
 const NAMES_PER_PAGE = 256;
 
 /** Buckets are cached for this many large collections. They take 3 MB for 10,000 fields. */
@@ -67,13 +73,18 @@ export class FieldRecords {
   index: FieldIndex | undefined;
   /** The hash fields that expire. It finds those that are due, and not yet dropped, without visiting the others. */
   deadlines: NamesByTime | undefined;
+  /** By `keyName`. Only large collections have any, and only until they are swept. */
+  readonly deletions = new Map<string, Deletions>();
   readonly store: RecordStore;
+  /** As `ORDERED_FIELDS`. */
+  readonly orderedFields: number;
   /** By `keyName`, most recently used last. Replicas keep comparing a collection while several of them write to it. */
   readonly #buckets = new Map<string, FieldBuckets>();
   readonly #cutoffChanged: (key: Buffer) => void;
 
   /** @param cutoffChanged hears of each key whose fields may have expired with it, or come back. */
-  constructor(store: RecordStore, cutoffChanged: (key: Buffer) => void) {
+  constructor(store: RecordStore, cutoffChanged: (key: Buffer) => void, orderedFields = ORDERED_FIELDS) {
+    this.orderedFields = orderedFields;
     this.store = store;
     this.#cutoffChanged = cutoffChanged;
   }
@@ -108,23 +119,35 @@ export class FieldRecords {
   /** Undefined if the field is missing or deleted. */
   liveField(key: Buffer, name: Buffer): LiveField | undefined {
     const map = this.#mapOf(key);
-    if (map === undefined) return this.liveAt(name, this.find(fieldKeyOf(key, name)));
+    if (map === undefined) return this.liveAt(key, name, this.find(fieldKeyOf(key, name)));
     const field = map[indexOfField(map, name)];
     return isLive(field) ? field : undefined;
   }
 
-  liveAt(name: Buffer, ref: RecordRef): LiveField | undefined {
+  liveAt(key: Buffer, name: Buffer, ref: RecordRef): LiveField | undefined {
     const { records } = this.store;
     if (ref === NO_RECORD || records.isTombstone(ref)) return undefined;
-    return { name, dot: records.dotOf(ref), value: records.valueView(ref), expiry: records.expiryOf(ref) };
+    const isDeleted =
+      this.deletionsOf(key)?.deleted.covers(this.writeAt(name, ref)) === true && typeOfName(name) !== undefined;
+    return { name, dot: records.dotOf(ref), value: records.valueView(ref), expiry: records.expiryOf(ref), isDeleted };
   }
 
-  /** The key's live records, including its expiry registers. */
+  writeAt(name: Buffer, ref: RecordRef): Write {
+    const { records } = this.store;
+    const isIncremented = records.hasCounter(ref);
+    return { actor: records.actorOf(ref), stamp: records.stampOf(ref), type: typeOfName(name), isIncremented };
+  }
+
+  deletionsOf(key: Buffer): Deletions | undefined {
+    return this.deletions.size === 0 ? undefined : this.deletions.get(keyName(key));
+  }
+
+  /** The key's live records, including its registers. */
   liveOf(key: Buffer, first = 0, count = Number.POSITIVE_INFINITY): readonly LiveField[] {
     const map = this.#mapOf(key);
     if (map !== undefined) return map.filter(isLive).slice(first, first + count);
     const fieldKeys = this.index?.fieldKeysOf(key, first, count) ?? [];
-    return fieldKeys.flatMap(fieldKey => this.liveAt(nameIn(fieldKey), this.find(fieldKey)) ?? []);
+    return fieldKeys.flatMap(fieldKey => this.liveAt(key, nameIn(fieldKey), this.find(fieldKey)) ?? []);
   }
 
   /** The key's live expiry registers. */
@@ -135,13 +158,47 @@ export class FieldRecords {
     );
   }
 
-  /** Up to `limit` matching fields. It reads the index a page at a time, and only until it has found them. */
-  *someOf(key: Buffer, limit: number, isWanted: (field: LiveField) => boolean): Generator<LiveField, void> {
-    for (let first = 0, left = limit; left > 0; first += NAMES_PER_PAGE) {
-      const page = this.liveOf(key, first, NAMES_PER_PAGE);
-      for (const field of page) if (isWanted(field) && left-- > 0) yield field;
-      if (page.length < NAMES_PER_PAGE) return;
-    }
+  /** The live records at these positions. It reads the index a page at a time, so the key must not change meanwhile. */
+  *inSpans(key: Buffer, spans: readonly Span[]): Generator<LiveField, void> {
+    for (const { from, to } of spans)
+      for (let first = from; first < to; first += NAMES_PER_PAGE)
+        yield* this.liveOf(key, first, Math.min(NAMES_PER_PAGE, to - first));
+  }
+
+  /** The fields that have expired by this cutoff, or are deleted. In a large collection, no other is visited. */
+  expiredOf(key: Buffer, cutoffMs: number): IteratorObject<LiveField> {
+    if (this.index?.statsOf(key)?.isOrdered) return this.inSpans(key, this.#splitAt(key, cutoffMs).before);
+    return this.fieldsOf(key)
+      .values()
+      .filter(field => this.hasExpired(field, cutoffMs));
+  }
+
+  /** Like `expiredOf`, for the other fields, of any type by default. */
+  unexpiredOf(
+    key: Buffer,
+    cutoffMs: number,
+    isWanted: (type: CrdtType | undefined) => boolean = () => true,
+  ): IteratorObject<LiveField> {
+    if (this.index?.statsOf(key)?.isOrdered)
+      return this.inSpans(
+        key,
+        this.#splitAt(key, cutoffMs).after.filter(({ last }) => isWanted(last.type)),
+      );
+    return this.fieldsOf(key)
+      .values()
+      .filter(field => !this.hasExpired(field, cutoffMs) && isWanted(typeOfName(field.name)));
+  }
+
+  /** The fields that clients see. */
+  visibleFieldsOf({ key, visible }: KeyState): IteratorObject<LiveField> {
+    return this.unexpiredOf(key, visible.cutoffMs, type => type === visible.type).filter(
+      field => !isDue(field, visible.nowMs),
+    );
+  }
+
+  #splitAt(key: Buffer, cutoffMs: number): Split {
+    const deleted = this.deletionsOf(key)?.deleted;
+    return this.index!.split(key, write => wallMsOf(write.stamp) < cutoffMs || deleted?.covers(write) === true);
   }
 
   /** The record keys of the key's deleted fields. Tombstones are not indexed, so this scans the slot. */
@@ -150,7 +207,7 @@ export class FieldRecords {
     const stats = this.index?.statsOf(key);
     if (stats?.isMap) return this.#mapOf(key)!.flatMap(field => (isLive(field) ? [] : fieldKeyOf(key, field.name)));
     const fieldKeys: Buffer[] = [];
-    if (stats === undefined || stats.records === stats.fields + stats.expiries) return fieldKeys;
+    if (stats === undefined || stats.records === stats.fields + stats.expiries + stats.hasDeletions) return fieldKeys;
     store.scan(slotOf(key), 0, Number.POSITIVE_INFINITY, ref => {
       if (!store.records.isTombstone(ref) || !store.records.isField(ref) || store.records.isFieldMap(ref)) return;
       if (clientKeyOf(store.records.keyView(ref)).equals(key)) fieldKeys.push(store.records.keyOf(ref));
@@ -213,23 +270,33 @@ export class FieldRecords {
     if (stats === undefined) return NOTHING_VISIBLE;
     if (this.countExpired(key, stats, cutoffOf(stats, nowMs))) this.index!.put(key, stats);
     const cutoffMs = stats.expiredBeforeMs;
-    const size = stats.fields - stats.expired - this.#countDue(key, cutoffMs, nowMs);
+    const due = this.#countDue(key, cutoffMs, nowMs);
+    const size = stats.fields - stats.expired - due;
     if (size === 0) return { ...NOTHING_VISIBLE, cutoffMs };
     if (stats.isOfOneType)
       return { type: CRDT_TYPES.find(type => stats[type] > 0), size, cutoffMs, nowMs, hidesOtherType: false };
-    const fields = this.fieldsOf(key).filter(field => !this.hasExpired(field, cutoffMs) && !isDue(field, nowMs));
-    assert(fields.length > 0, 'Cannot choose a type: the stats count fields that the index lacks');
-    const isLater = (a: LiveField, b: LiveField): boolean => (a.dot.stamp - b.dot.stamp || a.name[0]! - b.name[0]!) > 0;
-    const type = typeOfName(fields.reduce((a, b) => (isLater(a, b) ? a : b)).name);
-    const visible = fields.filter(({ name }) => typeOfName(name) === type);
-    return { type, size: visible.length, cutoffMs, nowMs, hidesOtherType: visible.length < size };
+    const spans = stats.isOrdered
+      ? this.#splitAt(key, cutoffMs).after
+      : Array.from(this.unexpiredOf(key, cutoffMs), ({ name, dot }) => ({
+          from: 0,
+          to: 1,
+          last: { type: typeOfName(name), stamp: dot.stamp },
+        }));
+    const types = CRDT_TYPES.map(type => {
+      const ofType = spans.filter(({ last }) => last.type === type);
+      const stamp = ofType.reduce((newest, { last }) => Math.max(newest, last.stamp), 0);
+      return { type, stamp, size: sizeOfSpans(ofType) - (type === 'hash' ? due : 0) };
+    }).filter(each => each.size > 0);
+    assert(types.length > 0, 'Cannot choose a type: the stats count fields that the index lacks');
+    const last = types.reduce((a, b) => (a.stamp > b.stamp ? a : b));
+    return { type: last.type, size: last.size, cutoffMs, nowMs, hidesOtherType: last.size < size };
   }
 
   /** Counts the fields that only their own expiry hides. */
   #countDue(key: Buffer, cutoffMs: number, nowMs: number): number {
     if (!this.deadlines?.count) return 0;
     const due = this.deadlines.dueOf(key, nowMs);
-    return cutoffMs === 0
+    return cutoffMs === 0 && this.deletionsOf(key) === undefined
       ? due.length
       : due.filter(name => !this.hasExpired(this.liveField(key, name)!, cutoffMs)).length;
   }
@@ -257,22 +324,23 @@ export class FieldRecords {
   countExpired(key: Buffer, stats: CollectionStats, byExpiryMs: number): boolean {
     const cutoffMs = stats.hasString ? Math.max(byExpiryMs, this.stringCutoffOf(key)) : byExpiryMs;
     if (cutoffMs === stats.expiredBeforeMs) return false;
-    if (stats.lastWriteMs < cutoffMs) stats.expired = stats.fields;
-    else if (stats.expired > 0 || cutoffMs > stats.expiredBeforeMs)
-      stats.expired = this.fieldsOf(key).filter(field => this.hasExpired(field, cutoffMs)).length;
     stats.expiredBeforeMs = cutoffMs;
-    this.#cutoffChanged(key);
+    this.recountExpired(key, stats);
     return true;
   }
 
-  /** The key's live fields, including hidden ones. */
-  fieldsOf(key: Buffer): readonly LiveField[] {
-    return this.liveOf(key).filter(({ name }) => typeOfName(name) !== undefined);
+  /** Call this when the key's deletion registers have changed. */
+  recountExpired(key: Buffer, stats: CollectionStats): void {
+    const cutoffMs = stats.expiredBeforeMs;
+    if (stats.fields === 0 || stats.lastWriteMs < cutoffMs) stats.expired = stats.fields;
+    else if (stats.isOrdered) stats.expired = sizeOfSpans(this.#splitAt(key, cutoffMs).before);
+    else stats.expired = this.expiredOf(key, cutoffMs).toArray().length;
+    this.#cutoffChanged(key);
   }
 
-  /** The key's fields, of any type, that have not expired with it. */
-  unexpiredOf(key: Buffer, { cutoffMs }: VisibleRecords): readonly LiveField[] {
-    return this.fieldsOf(key).filter(field => !this.hasExpired(field, cutoffMs));
+  /** The key's live fields, including hidden ones. There may be millions. */
+  fieldsOf(key: Buffer): readonly LiveField[] {
+    return this.liveOf(key).filter(({ name }) => typeOfName(name) !== undefined);
   }
 
   isVisible(field: LiveField, { type, cutoffMs, nowMs }: VisibleRecords): boolean {
@@ -281,9 +349,9 @@ export class FieldRecords {
     );
   }
 
-  /** Whether the field has expired with its key. */
-  hasExpired({ name, dot }: LiveField, cutoffMs: number): boolean {
-    return typeOfName(name) !== undefined && wallMsOf(dot.stamp) < cutoffMs;
+  /** Whether the field has expired with its key, or a deletion register covers it. */
+  hasExpired({ name, dot, isDeleted }: LiveField, cutoffMs: number): boolean {
+    return typeOfName(name) !== undefined && (isDeleted === true || wallMsOf(dot.stamp) < cutoffMs);
   }
 }
 

@@ -5,6 +5,8 @@ import { needsStrong } from '../../commands/core/errors.ts';
  * noticeably.
  */
 export const MAX_FIELDS = 10_000;
+/** From this size on, a collection is indexed in `write-order.ts`, and its deletion is one record. */
+export const ORDERED_FIELDS = 1_000;
 /** The record of each field repeats the key. */
 export const MAX_COLLECTION_KEY_BYTES = 1024;
 /** Replicas send each other the names of fields to compare them. */

@@ -24,7 +24,7 @@ export const VERSIONS = Buffer.from('versions');
 /** For each field that has not expired: the `idOfName` of its name, and its record without the value. */
 export function observedFieldsOf(records: FieldRecords, { key, visible }: KeyState): Buffer {
   const [out, codec] = [new ByteWriter(), new RecordCodec(records.store.actors)];
-  for (const { name } of records.unexpiredOf(key, visible)) {
+  for (const { name } of records.unexpiredOf(key, visible.cutoffMs)) {
     out.bytes(Buffer.from(idOfName(name), 'latin1'));
     codec.writeVersion(out, records.recordOf(key, name)!);
     out.bytes(NO_BYTES);

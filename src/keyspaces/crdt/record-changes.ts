@@ -4,7 +4,7 @@ import type { Mutation } from '../../storage/operations/mutation.ts';
 import { unitsIn } from '../../storage/records/counter-crdt.ts';
 import { DELETED, NEVER } from '../../storage/records/record.ts';
 import type { Lifetime } from './expiry-crdt.ts';
-import { expiryNameOf, isExpiryName } from './field-names.ts';
+import { expiryNameOf, isDeletionName, isExpiryName } from './field-names.ts';
 
 /** A change to the record of a field, of a collection's expiry, or of the key itself. */
 export interface RecordChange {
@@ -53,5 +53,11 @@ export function bytesAddedBy(changes: readonly RecordChange[]): number | undefin
 
 /** Whether the change is a deletion, or that of an expiry. */
 export function isRewrite({ key, mutation }: RecordChange): boolean {
-  return mutation.kind === 'delete' || mutation.kind === 'expire' || (isFieldKey(key) && isExpiryName(nameIn(key)));
+  if (mutation.kind === 'delete' || mutation.kind === 'expire') return true;
+  return isDeletionKey(key) || (isFieldKey(key) && isExpiryName(nameIn(key)));
+}
+
+/** Whether this is the key of a deletion register, which a full node takes like a tombstone. */
+export function isDeletionKey(key: Uint8Array): boolean {
+  return isFieldKey(key) && isDeletionName(nameIn(key));
 }

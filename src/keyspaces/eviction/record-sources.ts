@@ -4,7 +4,7 @@ import { NO_RECORD } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { StringsAndCollections } from '../crdt/all-keys.ts';
 import { CollectionStats } from '../crdt/collection-stats.ts';
-import { isExpiryName } from '../crdt/field-names.ts';
+import { isDeletionName, isExpiryName } from '../crdt/field-names.ts';
 import type { VictimSource } from './clock-hand.ts';
 
 /** A record's share of its hash table, and its padding. */
@@ -50,14 +50,14 @@ export function sourcesOf(
 
 /**
  * The keys of all live records of a client's key. Fields precede the expiry that may hide them, and the string comes
- * last, because it hides all fields.
+ * last, because it hides all fields. A deletion register is left to the sweeper: other replicas may still need it.
  */
 export function liveRecordsOf({ store, collections }: StringsAndCollections, key: Buffer): readonly Buffer[] {
   const slot = slotOf(key);
   const ref = store.find(slot, store.hashOf(key), key);
   const string = ref === NO_RECORD || store.records.isTombstone(ref) ? [] : [key];
   if (!collections.has(slot, key)) return string;
-  const live = collections.records.liveOf(key);
+  const live = collections.records.liveOf(key).filter(({ name }) => !isDeletionName(name));
   const ordered = live.toSorted((a, b) => Number(isExpiryName(a.name)) - Number(isExpiryName(b.name)));
   return [...ordered.map(({ name }) => fieldKeyOf(key, name)), ...string];
 }

@@ -3,6 +3,7 @@ import type { Steps } from '../../lib/steps.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { END_OF_KEYS } from '../../storage/operations/key-page.ts';
 import { dotsOf } from '../../storage/records/record.ts';
+import { isDeletionKey } from '../crdt/record-changes.ts';
 import { hasResets } from './change-log.ts';
 import { type Change, type DeltaPart, type DeltaStatus, sendersBaseOf } from './messages.ts';
 import type { MirrorKeyspace, ReceivedChange } from './mirror-keyspace.ts';
@@ -90,7 +91,7 @@ export class IncomingDelta {
     let bytes = keepsMessage ? messageBytes : 0;
     for (const { key, record } of keepsMessage ? news : news.map(copyOf)) {
       this.#staged.push({ key, record, sendersBase });
-      if (record.value !== undefined) this.#stagedValueBytes += key.length + record.value.length;
+      if (record.value !== undefined && !isDeletionKey(key)) this.#stagedValueBytes += key.length + record.value.length;
       bytes += CHANGE_BYTES + (keepsMessage ? 0 : key.length + (record.value?.length ?? 0));
     }
     this.#reservation.resize(this.#reservation.bytes + bytes);

@@ -101,7 +101,9 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
     this.#stability = new Stability(this.keyspace, host, this.gossip, this.#lock);
     this.#comparison = new Comparison(this.keyspace, host, this.gossip, this.#lock.clock);
     this.#tombstones = new StableTombstones(this.keyspace, this.#stability, host.clock);
-    this.keyspace.start(this.#evictorPorts(), key => this.#sweep(key));
+    this.keyspace.start(this.#evictorPorts(), (key, work) =>
+      work === 'owed' ? this.#writeOwed(key) : this.#sweep(key),
+    );
     this.departure = new Departure(this.keyspace, this.gossip, this.#stability, options.requestTimeoutMs);
     this.departure.adopt(host.topology, host.members.peers);
     this.#tokens = new WaitingTokens(this.gossip, this.#lock.clock, options.sessionTimeoutMs);
@@ -322,6 +324,13 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
     if (changes.length === 0) return 'skipped';
     if (deletes === 'some') collections.sweepAgain(key);
     if (deletes === 'all') step();
+    return 'begun';
+  }
+
+  #writeOwed(key: Buffer): ReturnType<Sweep> {
+    const { keyspace } = this;
+    if (this.isThrottled || this.departure.isLeaving || !keyspace.isComplete || keyspace.writeRefusal) return 'skipped';
+    keyspace.applyAll(slotOf(key), this.collections.deleter.owedChangesOf(key));
     return 'begun';
   }
 

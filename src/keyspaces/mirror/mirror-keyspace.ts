@@ -146,6 +146,10 @@ export class MirrorKeyspace extends RecordReplica {
     this.#stateChanged();
   }
 
+  hasWritesUpTo(_slot: number, dot: Dot): boolean {
+    return this.summary.has(dot);
+  }
+
   /** The key's live value. Valid until the store changes. */
   find(slot: number, key: Uint8Array, wantsEncoding = false): LiveValue | undefined {
     const wallMs = this.host.clock.wallMs();

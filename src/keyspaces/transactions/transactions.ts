@@ -150,9 +150,9 @@ export class Transactions {
     const isDeletion = mutation.kind === 'delete';
     if (!applied && !(isDeletion && rules.deletesMissingKeys)) return plainEffect(outcome);
     const repeats = hasFields && isDeletion && rules.repeatsDeletions;
-    const error = repeats
-      ? collections.refusalOfDeletions(collections.records.index!.statsOf(key)!.records)
-      : undefined;
+    const stats = repeats ? collections.records.index!.statsOf(key)! : undefined;
+    const error =
+      stats && collections.refusalOfDeletions(stats.records - stats.fields + collections.deletionSize(slot, key));
     if (error !== undefined) return plainEffect({ status: 'refused', error });
     const resolved = asOf(resolveExpiry(mutation, before), wallMs);
     let changes = hasFields ? collections.changesFor(key, resolved, before, nowMs) : [{ key, mutation: resolved }];
@@ -225,7 +225,11 @@ export class Transactions {
         for (const change of ofKey) {
           if (this.#lacksTotal(slot, change)) run.error = TOO_MANY_COUNTER_ACTORS.error;
           // Like a `SET`, a single command may be timestamped again to supersede what it has not read.
-          const mutation = { ...change.mutation, madeAtMs: key.state.nowMs, isFinal: call === undefined };
+          const mutation = {
+            ...change.mutation,
+            madeAtMs: key.state.nowMs,
+            isFinal: call === undefined || change.mutation.isFinal === true,
+          };
           changes.push({ key: change.key, mutation });
           bytes += change.key.length + ('value' in mutation ? mutation.value.length : 0);
         }

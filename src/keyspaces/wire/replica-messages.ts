@@ -71,7 +71,7 @@ export interface ReplicaReadReply {
 export interface FieldsSummary {
   /** The digest of its live fields and its expiry. */
   readonly digest: Digest;
-  /** Undefined if all fields have expired, or the key has expiry registers of later lifetimes. */
+  /** Undefined if all fields have expired, or the key has other registers than its first expiry. */
   readonly type: CrdtType | undefined;
 }
 

@@ -39,4 +39,4 @@ export const DiskTable = {
 } as const;
 
 /** Covers the files of a store and the layout of its entries. A release rejects a store of a later version. */
-export const STORE_SCHEMA = 8;
+export const STORE_SCHEMA = 9;

@@ -1,6 +1,14 @@
 import { type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
+import { writesInDeletion } from '../../keyspaces/crdt/deletion-crdt.ts';
 import { cutoffOf, hasPassed, type Lifetime, lifetimeIn, resolveLifetimes } from '../../keyspaces/crdt/expiry-crdt.ts';
-import { expiryNameOf, fieldIn, isExpiryName, registerIn, typeOfName } from '../../keyspaces/crdt/field-names.ts';
+import {
+  expiryNameOf,
+  fieldIn,
+  isDeletionName,
+  isExpiryName,
+  registerIn,
+  typeOfName,
+} from '../../keyspaces/crdt/field-names.ts';
 import type { KeyspacePolicy } from '../../keyspaces/policy.ts';
 import { clientKeyOf, fieldKeyOf, isFieldKey, isFieldMapKey, nameIn } from '../../lib/field-key.ts';
 import { latin1Of } from '../../storage/records/counter-crdt.ts';
@@ -19,11 +27,15 @@ import type { Contents } from './field-order.ts';
 /** The deadline for deleting expired fields: the longest short TTL plus several sweep attempts. */
 const SWEEP_BOUND_MS = 60_000;
 
+/** Before any cutoff. */
+const DELETED_MS = -1;
+
 /** A collection's record in a store. */
 interface LiveRecord {
   readonly name: Buffer;
   readonly value: Uint8Array | undefined;
   readonly stamp: Stamp;
+  /** `DELETED_MS` if a deletion register covers the field. */
   readonly writtenMs: number;
   /** The field's own expiry, or `NEVER`. */
   readonly atMs: number;
@@ -43,7 +55,7 @@ export class FieldStores {
 
   /**
    * Records what may be lost with a process: each record whose version no remaining owner has, and everything if only
-   * it had a flush. A durable keyspace loses nothing, unless the disk is lost.
+   * it had a flush or a deletion register. A durable keyspace loses nothing, unless the disk is lost.
    */
   processEnded(process: SimProcess, diskLost: boolean): void {
     const { machines, time } = this.#world;
@@ -57,7 +69,10 @@ export class FieldStores {
       this.#checkIndex(process, collection);
       const isDurable = policyOf(db).durability === 'sync';
       const knowsFlush = (other: SimProcess): boolean => flushOf(other, db) >= flushOf(process, db);
-      const isAllLost = isRemoved || (isDurable ? isDiskGone : !others.some(knowsFlush));
+      const hasOnlyDeletion = this.deletionRecordsOf(collection, [process]).some(each =>
+        isOnlyAt(process, others, each),
+      );
+      const isAllLost = isRemoved || (isDurable ? isDiskGone : hasOnlyDeletion || !others.some(knowsFlush));
       for (const field of [collection.expiry, ...collection.fields.values()]) {
         const records = field === collection.expiry ? this.expiryRecordsOf(collection, [process]) : [field.record];
         if (!isAllLost && (isDurable || !records.some(record => isOnlyAt(process, others, record)))) continue;
@@ -84,6 +99,15 @@ export class FieldStores {
     });
   }
 
+  /** The deletion registers of the key that these processes store. */
+  deletionRecordsOf({ key }: Collection, processes = this.#world.machines.running()): readonly SimKey[] {
+    const registers = processes.flatMap(each => recordsOf(each, key).filter(({ name }) => isDeletionName(name)));
+    return registers.map(register => {
+      const name = `${key.name} (deletion) ${fieldIn(register.name)}`;
+      return { ...key, name, id: keyId(key.db, name), bytes: fieldKeyOf(key.bytes, register.name) };
+    });
+  }
+
   /** Returns the visible fields of a collection's converged replicas, and checks that no other node stores any of it. */
   agreed(collection: Collection): Contents {
     for (const process of this.#world.machines.running()) {
@@ -103,6 +127,7 @@ export class FieldStores {
   /**
    * Advances time past the short TTLs. Writes have stopped and the replicas have converged, so each must delete exactly
    * the fields written before the expiry, and then the expiry registers, unless the key was recreated with a long TTL.
+   * The same goes for deletion registers with their fields, and for the fields that have lost against a string.
    */
   awaitSweeps(): void {
     const world = this.#world;
@@ -110,20 +135,26 @@ export class FieldStores {
     const due = this.#collections.flatMap(collection => {
       const records = recordsOf(this.#ownersOf(collection)[0]!, collection.key);
       const lifetimes = lifetimesIn(records);
-      if (lifetimes.length === 0) return [];
+      const stringMs = stringCutoffOf(this.#ownersOf(collection)[0]!, collection.key);
+      const isRemoved = (each: LiveRecord): boolean =>
+        isDeletionName(each.name) || (!isExpiry(each) && each.writtenMs < stringMs);
+      if (lifetimes.length === 0 && !records.some(isRemoved)) return [];
       const expiry = resolveLifetimes(lifetimes);
       // A register that has revoked a cut stays as long as the fields that it has saved.
       const hasRevoked = lifetimes.some(({ cutoffMs }) => cutoffMs > expiry.cutoffMs) && lifetimes.length > 1;
-      const cutoffMs = cutoffOf(expiry, soonMs);
-      return { collection, records, cutoffMs, isSpent: expiry.atMs === NEVER ? !hasRevoked : expiry.atMs <= soonMs };
+      const cutoffMs = Math.max(cutoffOf(expiry, soonMs), stringMs);
+      const isSpent = expiry.atMs === NEVER ? !hasRevoked : expiry.atMs <= soonMs;
+      return { collection, records, cutoffMs, isSpent, isRemoved };
     });
-    for (const { collection, records, cutoffMs, isSpent } of due) {
+    for (const { collection, records, cutoffMs, isSpent, isRemoved } of due) {
       const { key, type } = collection;
       const isSwept = (): boolean =>
         this.#ownersOf(collection).every(
           owner =>
             !storedKeyspace(owner.node, key.db)!.hasPartialDelta &&
-            recordsOf(owner, key).every(each => (isExpiry(each) ? !isSpent : isSpent || each.writtenMs >= cutoffMs)),
+            recordsOf(owner, key).every(each =>
+              isExpiry(each) ? !isSpent : !isRemoved(each) && (isSpent || each.writtenMs >= cutoffMs),
+            ),
         );
       if (world.passUntil(isSwept, SWEEP_BOUND_MS) === undefined)
         return this.#fail('not-collected', collection, `still has what has expired after ${SWEEP_BOUND_MS} ms`);
@@ -173,7 +204,7 @@ export class FieldStores {
     compare('index of deadlines', names(due), names(deadlines));
     const stats = records.index?.statsOf(key.bytes);
     const since = (cutoffMs: number): LiveRecord[] =>
-      live.filter(each => !isExpiry(each) && each.writtenMs >= cutoffMs);
+      live.filter(each => typeOfName(each.name) !== undefined && each.writtenMs >= cutoffMs);
     compare('stats', stats?.[type] ?? 0, held.size);
     if (stats !== undefined)
       compare('stats of unexpired fields', stats.fields - stats.expired, since(stats.expiredBeforeMs).length);
@@ -198,10 +229,9 @@ function recordsOf({ node }: SimProcess, { db, slot, bytes }: SimKey, withTombst
   const store = storedKeyspace(node, db)?.store;
   // A process that has not joined the cluster has no store.
   if (store === undefined) return [];
-  const records: LiveRecord[] = [];
-  const add = (name: Buffer, { dot: { stamp }, value, expiry }: StoredRecord): void => {
-    if (value !== undefined || withTombstones)
-      records.push({ name, value, stamp, writtenMs: wallMsOf(stamp), atMs: expiry?.atMs ?? NEVER });
+  const records: (StoredRecord & { readonly name: Buffer })[] = [];
+  const add = (name: Buffer, record: StoredRecord): void => {
+    if (record.value !== undefined || withTombstones) records.push({ ...record, name });
   };
   store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
     const key = store.records.keyOf(ref);
@@ -210,7 +240,25 @@ function recordsOf({ node }: SimProcess, { db, slot, bytes }: SimKey, withTombst
     else if (!store.records.isPromotedMap(ref))
       for (const field of store.fieldMaps.at(ref).fields) add(field.name, field);
   });
-  return records;
+  const deleted = records.flatMap(({ name, value }) =>
+    value && isDeletionName(name) ? writesInDeletion(store.actors, Buffer.from(value)) : [],
+  );
+  return records.map(({ name, value, dot: { actor, stamp }, expiry, counter }) => {
+    const isDeleted =
+      typeOfName(name) !== undefined &&
+      deleted.some(
+        each => each.actor === actor && each.stamp >= stamp && each.isIncremented === (counter !== undefined),
+      );
+    return { name, value, stamp, writtenMs: isDeleted ? DELETED_MS : wallMsOf(stamp), atMs: expiry?.atMs ?? NEVER };
+  });
+}
+
+/** The fields that were written before this time have lost against the key's string. */
+function stringCutoffOf({ node }: SimProcess, { db, slot, bytes }: SimKey): number {
+  const { store } = storedKeyspace(node, db)!;
+  const ref = store.find(slot, store.hashOf(bytes), bytes);
+  if (ref === 0) return 0;
+  return Math.max(0, store.records.expiryAtMs(ref)) || (store.records.hasValue(ref) ? Number.POSITIVE_INFINITY : 0);
 }
 
 /** Whether a client has asked to remove the field with this record name, and got no acknowledgement. */

@@ -60,7 +60,11 @@ export class FieldWorkload implements ReportedWorkload, Checker {
   get keys(): readonly SimKey[] {
     const fields = this.#collections.flatMap(collection => [...collection.fields.values()]);
     fields.sort((a, b) => (b.writes[0]?.startMs ?? 0) - (a.writes[0]?.startMs ?? 0));
-    const others = this.#collections.flatMap(each => [each.key, ...this.#stores.expiryRecordsOf(each)]);
+    const others = this.#collections.flatMap(each => [
+      each.key,
+      ...this.#stores.expiryRecordsOf(each),
+      ...this.#stores.deletionRecordsOf(each),
+    ]);
     return [...others, ...fields.map(({ record }) => record)];
   }
 

@@ -56,6 +56,7 @@ export interface NodeSettings {
   readonly databases?: number | undefined;
   readonly mirrorStagingBytes?: number | undefined;
   readonly mirrorSliceUnits?: number | undefined;
+  readonly orderedFields?: number | undefined;
   /** Makes every keyspace a cache. */
   readonly cache?: CacheLimits | undefined;
   /** The bytes at which a connection gets backpressure; by default as in a real node. */
@@ -389,6 +390,7 @@ function optionsOf(index: number, world: World, replaces: NodeName | undefined):
     maxSlabPages,
     mirrorStagingBytes,
     mirrorSliceUnits,
+    orderedFields,
     leaderRegion,
     reads,
     redeliveryWindowMs = 0,
@@ -415,6 +417,7 @@ function optionsOf(index: number, world: World, replaces: NodeName | undefined):
     maxSlabPages,
     mirrorStagingBytes,
     mirrorSliceUnits,
+    orderedFields,
     hints: index % 3 === 2 && !keyspaces.some(({ sloppy }) => sloppy) ? SCARCE_HINTS : DEFAULT_HINTS,
     collector: COLLECTOR,
     tombstoneHorizonMs: hasBallast ? REGION_HORIZON_MS : HORIZON_MS,

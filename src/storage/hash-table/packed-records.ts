@@ -355,6 +355,10 @@ export class PackedRecords {
     return counter === NO_BLOCK ? undefined : this.#counters.read(counter);
   }
 
+  hasCounter(ref: RecordRef): boolean {
+    return this.#counterBlob(ref) !== NO_BLOCK;
+  }
+
   /** `Counter.mark`; 0 without a counter. */
   markOf(ref: RecordRef): number {
     const counter = this.#counterBlob(ref);

@@ -19,16 +19,19 @@ function setFormat(directory: string, format: number): readonly string[] {
     });
 }
 
-it('An archive of format 1 is continued and restored, and a later format than 2 is refused', async () => {
-  const store = await new ArchivedStore().restart();
-  store.put(1, Buffer.from('old'));
-  await store.archiveAll();
-  expect(setFormat(store.options.path, 1)).not.toEqual([]);
-  await store.restart();
-  store.put(2, Buffer.from('new'));
-  await store.archiveAll();
-  expect(store.archive.chains).toHaveLength(1);
-  expect(await store.restore(store.nowMs)).toEqual(store.states.get(store.nowMs));
-  const [path] = setFormat(store.options.path, 3);
-  expect(() => readArchiveFile(path!)).toThrow('has format 3, and this release reads up to format 2');
-});
+it.each([1, 2])(
+  'An archive of format %i is continued and restored, and a later format than 3 is refused',
+  async format => {
+    const store = await new ArchivedStore().restart();
+    store.put(1, Buffer.from('old'));
+    await store.archiveAll();
+    expect(setFormat(store.options.path, format)).not.toEqual([]);
+    await store.restart();
+    store.put(2, Buffer.from('new'));
+    await store.archiveAll();
+    expect(store.archive.chains).toHaveLength(1);
+    expect(await store.restore(store.nowMs)).toEqual(store.states.get(store.nowMs));
+    const [path] = setFormat(store.options.path, 4);
+    expect(() => readArchiveFile(path!)).toThrow('has format 4, and this release reads up to format 3');
+  },
+);

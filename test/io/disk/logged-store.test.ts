@@ -42,14 +42,14 @@ it('A checkpoint deletes its segments, and writes nothing that they delete', () 
   store.close();
 });
 
-it('A store of schema 7 opens, and has schema 8 before its WAL takes an entry', () => {
+it.each([7, 8])('A store of schema %i opens, and has schema 9 before its WAL takes an entry', schema => {
   const path = temporaryDir();
   storeBeforeCheckpoint(path).close();
   const manifest = join(path, 'MANIFEST');
-  const line = readFileSync(manifest, 'utf8').replace(/^\d+ \{"schema":\d+/, '{"schema":7');
+  const line = readFileSync(manifest, 'utf8').replace(/^\d+ \{"schema":\d+/, `{"schema":${schema}`);
   writeFileSync(manifest, `${crc32(line)} ${line}`);
   const store = LoggedStore.open(path);
-  expect(readFileSync(manifest, 'utf8')).toContain('"schema":8');
+  expect(readFileSync(manifest, 'utf8')).toContain('"schema":9');
   expect(contentsOf(store)).toEqual(CONTENTS);
   store.close();
 });

@@ -164,14 +164,14 @@ export class Coordinator {
       const bytes = Buffer.from(key);
       const hasString = this.reads.liveHere(keyspace, slot, key) !== undefined;
       const upTo = hasString ? Math.max(record.dot.stamp, fieldsStamp) : record.dot.stamp;
-      const fields = collections.records.fieldsOf(bytes).filter(({ dot }) => dot.stamp <= upTo);
-      const deletions = fields.map(({ name }) => deletionOf(fieldKeyOf(key, name)));
+      const fields = collections.records.unexpiredOf(bytes, 0).filter(({ dot }) => dot.stamp <= upTo);
+      const deletions = Array.from(fields, ({ name }) => deletionOf(fieldKeyOf(key, name)));
       collections.uncache(bytes);
       this.writes.writeAll(keyspace, slot, deletions, need, outcome, sink, undefined, true);
     };
     if (!keyspace.placement.ownsSlot(slot)) return sink.complete(failureOf(MOVED));
     this.reads.read(keyspace, { slot, key, need, fields: 'all' }, 'value', result => {
-      if (result.status === 'found') this.#bulk.run(collections.fieldCount(slot, key), sink, deleteFields);
+      if (result.status === 'found') this.#bulk.run(collections.deletionSize(slot, key), sink, deleteFields);
       else sink.complete(keyspace.policy.sloppy ? outcome : failureOf(result));
     });
   };

@@ -57,7 +57,7 @@ export class FieldComparisons {
     const { key, stats, visible } = keyspace.collections.stateOf(bytes, collectionTime(clock.wallMs(), stamps));
     const { type } = visible;
     // Whether the key exists depends on all fields, unless all replicas report that it does.
-    const isAgreed = !stats?.hasLifetimes && others.every(({ summary }) => summary?.type === type);
+    const isAgreed = !stats?.hasOtherRegisters && others.every(({ summary }) => summary?.type === type);
     if (type !== undefined && wanted !== 'all' && isAgreed) {
       const names = wanted === undefined ? [] : namesIn(wanted, type);
       if (names !== undefined) return done([EXPIRY_NAME, ...names].map(name => fieldKeyOf(key, name)));
@@ -103,7 +103,7 @@ export function summaryOf(
 ): FieldsSummary | undefined {
   if (!collections.has(slot, key)) return undefined;
   const { stats, visible } = collections.stateOf(key, collectionTime(clock.wallMs(), stamps));
-  if (stats!.fields + stats!.expiries === 0) return undefined;
-  // The coordinator cannot guess the names of later lifetimes. Without a type it compares all records.
-  return { digest: stats!.digest, type: stats!.hasLifetimes ? undefined : visible.type };
+  if (!stats!.hasLiveRecords) return undefined;
+  // The coordinator cannot guess the names of other registers. Without a type it compares all records.
+  return { digest: stats!.digest, type: stats!.hasOtherRegisters ? undefined : visible.type };
 }

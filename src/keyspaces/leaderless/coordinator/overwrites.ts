@@ -51,6 +51,9 @@ export function unobservedBy(
 
 function newestFieldStamp({ collections }: Keyspace, slot: number, key: Uint8Array): Stamp {
   if (collections.fieldCount(slot, key) === 0) return NO_STAMP;
+  const stats = collections.records.index!.statsOf(key)!;
+  // Too many to visit. A deletion register is about to follow the `SET`, if its coordinator has them.
+  if (stats.isOrdered) return stats.newest;
   const fields = collections.records.fieldsOf(Buffer.from(key));
   return fields.reduce((newest, { dot }) => Math.max(newest, dot.stamp), NO_STAMP);
 }

@@ -151,7 +151,7 @@ export class TransactionCoordinator {
     const witnesses = isPlain ? undefined : operation.witnesses;
     const fields = this.#keepsFields(operation) ? undefined : 'all';
     // The read is slow too if a replica lacks many of the fields.
-    if (fields === 'all') sink.extendDeadline?.(forwardedFieldsMs(keyspace.collections.fieldCount(slot, key)));
+    if (fields === 'all') sink.extendDeadline?.(forwardedFieldsMs(keyspace.collections.deletionSize(slot, key)));
     const purpose = mutation.kind === 'delete' ? 'removal' : 'value';
     this.#read(keyspace, { slot, key, need, witnesses, fields }, purpose, done);
   }
@@ -204,10 +204,10 @@ export class TransactionCoordinator {
   /** How many records it writes. Only running a command shows that, and the reads of a pipeline may complete at once. */
   #recordsOf({ keyspace: { collections }, operation }: Pending): number | 'unknown' {
     const { slot, key } = operation;
-    if (operation.kind === 'write') return this.#keepsFields(operation) ? 0 : collections.fieldCount(slot, key);
+    if (operation.kind === 'write') return this.#keepsFields(operation) ? 0 : collections.deletionSize(slot, key);
     if (!operation.isWrite || !this.#parts.bulk.isBusy) return 0;
     const keys = operation.call && namesFields(operation.call) ? [] : operation.keys;
-    const fields = keys.reduce((sum, each) => sum + collections.fieldCount(slot, each), 0);
+    const fields = keys.reduce((sum, each) => sum + collections.deletionSize(slot, each), 0);
     return Math.max(argumentCountOf(operation), fields) >= LARGE_WRITE_RECORDS ? 'unknown' : 0;
   }
 

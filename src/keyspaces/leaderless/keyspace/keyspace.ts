@@ -16,6 +16,7 @@ import { diskFullOn } from '../../../storage/operations/outcome.ts';
 import type { RecordStore } from '../../../storage/record-store.ts';
 import { decodeFieldMap, endsWithDeletion } from '../../../storage/records/field-map.ts';
 import type { StoredRecord } from '../../../storage/records/record.ts';
+import { isDeletionKey } from '../../crdt/record-changes.ts';
 import type { TransactionHost } from '../../engine-host.ts';
 import type { Completeness } from '../../engine-storage.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
@@ -339,6 +340,7 @@ export class Keyspace extends RecordReplica {
   /** Whether a record from another replica can be stored. The policy's memory limit does not apply to it. */
   canHold(key: Uint8Array, { value }: StoredRecord): boolean {
     if (value === undefined || (this.store.memory.hasSpace && this.durability.space.fits(value.length))) return true;
+    if (isDeletionKey(key)) return true;
     return isFieldMapKey(key) && endsWithDeletion(decodeFieldMap(this.store.actors, asBuffer(value)).fields);
   }
 
@@ -356,6 +358,10 @@ export class Keyspace extends RecordReplica {
   /** How complete this node's data is; undefined if more than the last writes before a crash may be missing. */
   get completeness(): Completeness | undefined {
     return this.rebuild.slotsLeft === 0 ? 'complete' : this.#found;
+  }
+
+  hasWritesUpTo(slot: number, { actor, stamp }: Dot): boolean {
+    return this.canReadLocally(slot) && this.vectors.missingOf(slot, [{ kind: 'writes', actor, stamp }]).length === 0;
   }
 
   /** Whether this node may serve a read at R=1 from its own record. */
