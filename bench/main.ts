@@ -19,6 +19,7 @@ await dispatch(
     tls: { file: 'bench/tls.ts', summary: 'the cost of TLS' },
     idle: { file: 'bench/idle.ts', summary: 'CPU time and memory of idle nodes' },
     collections: { file: 'bench/collections.ts', summary: 'hashes and sorted sets in each kind of keyspace' },
+    leaderboard: { file: 'bench/leaderboard.ts', summary: 'costs, pauses and memory of a sorted set of a million' },
     feeds: { file: 'bench/feeds.ts', summary: 'CPU time of a write that a change feed records' },
     modules: { file: 'bench/modules.ts', summary: 'CPU time and memory of JSON, and false positives of Bloom filters' },
     search: {

@@ -1,25 +1,20 @@
-/** Preloaded into a node with `--import`. It prints a `PauseReport` on SIGUSR2. */
+/**
+ * Preloaded into a node, to log its pauses as lines of `<Unix ms> <ms>` in the file `PAUSE_LOG`. A pause is the CPU time
+ * of the main thread between two turns of the event loop, so other processes on the machine hardly lengthen it.
+ */
+import { appendFileSync } from 'node:fs';
 import { isMainThread } from 'node:worker_threads';
-import { type PauseReport, serveReports } from './probe-report.ts';
 
-const SAMPLE_INTERVAL_MS = 5;
+const MIN_LOGGED_MS = 10;
 
-function threadMs(): number {
+let lastMs: number | undefined;
+
+function probe(): void {
   const { user, system } = process.threadCpuUsage();
-  return (user + system) / 1000;
+  const nowMs = (user + system) / 1000;
+  const pauseMs = nowMs - (lastMs ?? nowMs);
+  lastMs = nowMs;
+  if (pauseMs >= MIN_LOGGED_MS) appendFileSync(process.env['PAUSE_LOG']!, `${Date.now()} ${pauseMs}\n`);
 }
 
-let [sampledMs, longestPauseMs] = [threadMs(), 0];
-
-if (isMainThread)
-  setInterval(() => {
-    const nowMs = threadMs();
-    longestPauseMs = Math.max(longestPauseMs, nowMs - sampledMs);
-    sampledMs = nowMs;
-  }, SAMPLE_INTERVAL_MS).unref();
-
-serveReports((): PauseReport => {
-  const report = { longestPauseMs };
-  longestPauseMs = 0;
-  return report;
-});
+if (isMainThread) setInterval(probe, 5).unref();

@@ -13,7 +13,7 @@ import type { Durability } from './durability.ts';
 import type { TransactionHost } from './engine-host.ts';
 import type { EngineGauges } from './engine-stats.ts';
 import { type EvictorPorts, RecordEvictor } from './eviction/record-evictor.ts';
-import type { KeyspacePolicy } from './policy.ts';
+import { evictionPolicyOf, type KeyspacePolicy } from './policy.ts';
 import { refusalBySpace } from './space-waits.ts';
 import { StoreMaintenance } from './store-maintenance.ts';
 import { Transactions } from './transactions/transactions.ts';
@@ -52,14 +52,16 @@ export abstract class RecordReplica {
     this.durability = host.durabilityOf(policy.durability);
     this.conflicts = new ConflictJournal(conflictJournalBytes);
     this.store = new RecordStore({ actors: host.actors, hashKey: host.hashKey, conflicts: this.conflicts, nextDot });
+    const hasRegisters = (): boolean => host.clusterVersion() >= SINCE.largeCollections;
     this.collections = new CrdtCollections(this.store, this.conflicts, host, {
       self: host.actors.intern(host.actor),
-      hasRegisters: () => host.clusterVersion() >= SINCE.largeCollections,
+      hasRegisters,
+      allowsLarge: () => hasRegisters() && evictionPolicyOf(this.policy) === 'noeviction',
       hasWritesUpTo: (slot, dot) => this.hasWritesUpTo(slot, dot),
     });
   }
 
-  /** As in `DeleterHost`. */
+  /** As in `WriterHost`. */
   abstract hasWritesUpTo(slot: number, dot: Dot): boolean;
 
   /**

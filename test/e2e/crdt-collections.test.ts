@@ -15,7 +15,7 @@ import { flagsOf, TestCluster } from './test-cluster.ts';
 /** The databases that stay writable on both sides of a partition. */
 const DBS = [0, 2];
 const EXPIRES_AT_MS = Date.now() + 3_600_000;
-/** Each side may add this many members, but their union exceeds the limit for a command. */
+/** Each side adds this many members, so that their union is a large collection. */
 const HALF = 5_001;
 
 /** A proxy in front of a node's bus port that can be partitioned. */
@@ -154,6 +154,17 @@ describe('two nodes that accepted writes during a partition', () => {
     for (const index of [0, 1]) expect(await cluster.client(index).scard('many')).toBe(2 * HALF);
   });
 
+  it('drop the fields that were concurrent with a string, even after it has expired', async () => {
+    for (const relay of relays) relay.cut();
+    for (const db of DBS) {
+      await cluster.client(1, db).hset('replaced', 'field', 1);
+      await cluster.client(0, db).set('replaced', 'text', 'PX', 200);
+    }
+    for (const relay of relays) relay.heal();
+    for (const db of DBS)
+      await until('the string has expired on both nodes', async () => (await cluster.client(1, db).exists('replaced')) === 0);
+  });
+
   it('lack a field that only a killed node has on its disk, until that node returns', async () => {
     const [survivor, killed] = [cluster.client(0), cluster.client(1)];
     for (const relay of relays) relay.cut();
@@ -184,13 +195,12 @@ describe('two nodes that accepted writes during a partition', () => {
     return { ...outcome, many: await target.client(0).scard('many') };
   }
 
-  it('have backups that merge in the same way, and name a collection that has become too large', async () => {
+  it('have backups that merge in the same way', async () => {
     expect(await restoreInto('eventual')).toEqual({
-      status: 1,
-      stdout: 'keyspace 0 (k0): 4 keys\nkeyspace 2 (k2): 4 keys\nleft out: 1 deleted, 0 expired\n',
-      stderr:
-        'coterie: not restored: 1 collections of more than 10000 elements for keyspace 0, which is not strong, such as "many"\n',
-      many: 0,
+      status: 0,
+      stdout: 'keyspace 0 (k0): 5 keys\nkeyspace 2 (k2): 4 keys\nleft out: 1 deleted, 0 expired\n',
+      stderr: '',
+      many: 2 * HALF,
     });
   });
 

@@ -208,21 +208,20 @@ describe.runIf(hasRedis())('coterie import', () => {
       await merging.set('hash', 'of another type');
       await merging.zadd('sorted set', 1, 'before');
       await merging.expire('sorted set', 3_600);
-      await merging.sadd('many', 'stays');
+      await merging.sadd('many', 'replaced');
 
       const { status, stdout, stderr } = await run('--map', `2=${db}`, url());
-      expect({ status, stdout }).toEqual({ status: 1, stdout: expect.stringContaining('): 3 keys\n') });
+      expect({ status, stdout }).toEqual({ status: 1, stdout: expect.stringContaining('): 4 keys\n') });
       const cause = `for keyspace ${db}, which is not strong`;
       for (const omission of [
         `lists and streams ${cause}, such as "stream"`,
-        `collections of more than 10000 elements ${cause}, such as "many"`,
         `collections with a key of more than 1024 bytes ${cause}, such as "kkk`,
         `collections with a field or member of more than 16384 bytes ${cause}, such as "long member"`,
         'keys with a reserved name',
       ])
         expect(stderr).toContain(`coterie: not imported: 1 ${omission}`);
       expect(await membersOf(merging)).toEqual(fitting);
-      expect([await merging.dbsize(), await merging.smembers('many')]).toEqual([4, ['stays']]);
+      expect([await merging.dbsize(), await merging.scard('many')]).toEqual([4, 10_001]);
     },
   );
 

@@ -165,7 +165,7 @@ export class ValueRestorer {
     value: ChunkedValue,
     expiry: readonly Request[],
   ): Promise<RestoreFailure | undefined> {
-    const parts = await partsWithinLimits(key, value, this.#target.db);
+    const parts = await partsWithinLimits(key, value, this.#target, this.#keepsExisting);
     if ('kind' in parts) return parts;
     if (this.#keepsExisting) {
       const commands = parts.flatMap(part => part.requests.map(request => request(key)));
@@ -301,15 +301,18 @@ export class ValueRestorer {
 export async function partsWithinLimits(
   key: Uint8Array,
   value: ChunkedValue,
-  db: number,
+  { db, keyspace }: Pick<RestoreTarget, 'db' | 'keyspace'>,
+  keepsExisting: boolean,
 ): Promise<readonly ValuePart[] | RestoreFailure> {
+  // A key that must not exist is written in one transaction.
+  const maxElements = keyspace.evicts || keepsExisting ? MAX_FIELDS : Number.POSITIVE_INFINITY;
   const parts: ValuePart[] = [];
   let elements = 0;
   let violation = keyViolation(key, value.type);
   try {
     for await (const part of value.parts) {
       elements += part.elements;
-      violation ??= elementViolation(elements, part);
+      violation ??= elementViolation(elements > maxElements, part);
       if (violation === undefined) parts.push(part);
     }
   } catch (error) {
@@ -327,8 +330,8 @@ function keyViolation(key: Uint8Array, type: ValueType): string | undefined {
   return `collections with a key of more than ${MAX_COLLECTION_KEY_BYTES} bytes`;
 }
 
-function elementViolation(count: number, { longestName = 0 }: ValuePart): string | undefined {
-  if (count > MAX_FIELDS) return `collections of more than ${MAX_FIELDS} elements`;
+function elementViolation(isTooLarge: boolean, { longestName = 0 }: ValuePart): string | undefined {
+  if (isTooLarge) return `collections of more than ${MAX_FIELDS} elements`;
   if (longestName <= MAX_FIELD_BYTES) return undefined;
   return `collections with a field or member of more than ${MAX_FIELD_BYTES} bytes`;
 }

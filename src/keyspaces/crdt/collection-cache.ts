@@ -1,6 +1,8 @@
 import { Executor } from '../../commands/execution/executor.ts';
 import { assert } from '../../lib/assert.ts';
+import { fieldMapKeyOf } from '../../lib/field-key.ts';
 import type { Random } from '../../lib/ports/random.ts';
+import { PER_SLICE } from '../../lib/time-slices.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { BlockPool } from '../../protocol/resp/block-pool.ts';
@@ -14,6 +16,7 @@ import { Dataset } from '../../types/dataset/dataset.ts';
 import { fieldIn, idOfName, NO_VALUE, nameOf, scoreIn, typeOfName, valueOfScore } from './field-names.ts';
 import type { KeyState } from './field-records.ts';
 import type { FieldEdit, KeyEdits } from './key-edits.ts';
+import { MAX_FIELDS, tooLittleMemory } from './limits.ts';
 
 /** Limits what one command may store, such as `RESTORE` of a highly compressed payload. */
 export const MAX_STORED_BYTES = 1 << 30;
@@ -27,6 +30,12 @@ const LARGEST_SHARE = 1 / 8;
 /** A larger one stays for this many calls of `compact` after its last use, so that a scan loads it only once. */
 const MAX_IDLE_TICKS = 50;
 
+/** The limit of all collections with more than `MAX_FIELDS`, as a share of the working memory. The above omit them. */
+const LARGE_SHARE = 1 / 4;
+
+/** Holds a collection until `CollectionLoads` has completed it. No client can name it. */
+export const LOADING_KEY = fieldMapKeyOf(NO_VALUE);
+
 /** Eviction frees this much extra: finding the first entry of a `Map` is slow after many deletions at its start. */
 const EVICTION_BATCH_BYTES = 256 << 10;
 
@@ -37,6 +46,7 @@ export interface CacheHost {
   readonly random: Random;
   readonly workingMemory: WorkingMemory;
   readonly orderedFields?: number | undefined;
+  later(action: () => void): void;
 }
 
 /** An undefined value deletes the field. */
@@ -61,6 +71,10 @@ export class CollectionCache {
   #entryBytes = 0;
   /** The largest collection, with its size when it was loaded. */
   #largest: { readonly name: string; readonly bytes: number; idleTicks: number } | undefined;
+  /** The sizes of the entries with more than `MAX_FIELDS`, the most recently used last. They take long to load again. */
+  readonly #large = new Map<string, number>();
+  #largeBytes = 0;
+  #loadingBytes = 0;
 
   /** @param store the keyspace's store. */
   constructor(store: RecordStore, host: CacheHost) {
@@ -84,6 +98,7 @@ export class CollectionCache {
     const cached = this.dataset.sizeOf(key);
     // The sizes differ once a cached field has reached its own expiry.
     if (cached === undefined || cached.type !== visible.type || cached.size !== visible.size) return false;
+    if (visible.size > MAX_FIELDS) this.#countLarge(key);
     // The order matters only when eviction is near, and the idle time only for a collection that is too large to stay.
     if (this.#bytes <= this.#cachedLimit / 2) return true;
     const name = keyName(key);
@@ -106,6 +121,40 @@ export class CollectionCache {
     this.#entryBytes += ENTRY_BYTES + key.length;
   }
 
+  #countLarge(key: Buffer, name = keyName(key), isUsed = true): void {
+    const bytes = this.executor.keys.bytesOf(key);
+    this.#largeBytes += bytes - (this.#large.get(name) ?? 0);
+    if (isUsed) this.#large.delete(name);
+    this.#large.set(name, bytes);
+    if (this.#largest?.name === name) this.#largest = undefined;
+  }
+
+  get hasLarge(): boolean {
+    return this.#largeBytes + this.#loadingBytes > 0;
+  }
+
+  get largeLimitBytes(): number {
+    return Math.floor(LARGE_SHARE * this.#host.workingMemory.limits.totalBytes);
+  }
+
+  /** Call this after each slice of a load. @returns an error if the collection does not fit. */
+  makeRoomForLoad(): string | undefined {
+    this.#loadingBytes = this.executor.keys.bytesOf(LOADING_KEY);
+    this.evict();
+    const { totalBytes } = this.#host.workingMemory.limits;
+    return this.#loadingBytes > this.largeLimitBytes ? tooLittleMemory(undefined, totalBytes) : undefined;
+  }
+
+  /** @param key of the collection, if `LOADING_KEY` has all its visible fields. */
+  endLoad(key: Buffer | undefined): void {
+    this.#loadingBytes = 0;
+    if (key === undefined || !this.dataset.has(LOADING_KEY)) return this.drop(LOADING_KEY);
+    this.drop(key);
+    this.dataset.move(LOADING_KEY, key);
+    this.keep(key);
+    this.#countLarge(key);
+  }
+
   #dropIfOversized(): void {
     const largest = this.#largest;
     if (largest === undefined || largest.bytes <= LARGEST_SHARE * this.#host.workingMemory.limits.totalBytes) return;
@@ -115,9 +164,11 @@ export class CollectionCache {
 
   /** Call this between commands. */
   evict(): void {
+    while (this.#large.size > 0 && this.#largeBytes + this.#loadingBytes > this.largeLimitBytes)
+      this.drop(Buffer.from(this.#large.keys().next().value!, 'latin1'));
     if (this.#excessBytes <= 0) return;
     for (const name of this.#entries) {
-      this.drop(Buffer.from(name, 'latin1'), name);
+      if (!this.#large.has(name)) this.drop(Buffer.from(name, 'latin1'), name);
       if (this.#excessBytes <= -EVICTION_BATCH_BYTES) return;
     }
   }
@@ -127,7 +178,7 @@ export class CollectionCache {
   }
 
   get #excessBytes(): number {
-    return this.#bytes - this.#cachedLimit - (this.#largest?.bytes ?? 0);
+    return this.#bytes - this.#cachedLimit - (this.#largest?.bytes ?? 0) - this.#largeBytes - this.#loadingBytes;
   }
 
   get #bytes(): number {
@@ -168,6 +219,9 @@ export class CollectionCache {
     const opened = expiring ?? collections.open(key, typeOfName(fields[0]!.name)!);
     for (const { name, value, expiry } of fields) {
       const field = fieldIn(name);
+      // `delete` would skip a field that has expired.
+      if (value === undefined && opened.type === 'hash' && isExpiring(opened) && opened.expiryOf(field) !== NEVER)
+        opened.set(field, NO_VALUE);
       if (value === undefined) opened.delete(field);
       else if (opened.type === 'set') opened.add(field);
       else if (opened.type === 'zset') opened.set(field, scoreIn(value));
@@ -189,15 +243,25 @@ export class CollectionCache {
   drop(key: Buffer, name = keyName(key)): void {
     if (this.#entries.delete(name)) this.#entryBytes -= ENTRY_BYTES + key.length;
     if (this.#largest?.name === name) this.#largest = undefined;
+    this.#largeBytes -= this.#large.get(name) ?? 0;
+    this.#large.delete(name);
     this.dataset.remove(key);
     // The next collection may be loaded before `compact` runs, and reuses these pages.
-    this.dataset.collections.pages.freeReleased(Number.POSITIVE_INFINITY);
+    this.dataset.collections.pages.freeReleased(PER_SLICE.elements);
+  }
+
+  dropSlot(slot: number): void {
+    const { store } = this.dataset;
+    const keys: Buffer[] = [];
+    store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => keys.push(store.records.keyOf(ref)));
+    for (const key of keys) if (!key.equals(LOADING_KEY)) this.drop(key);
   }
 
   /** Frees memory incrementally. */
   compact(): void {
     if (this.#largest !== undefined && ++this.#largest.idleTicks > MAX_IDLE_TICKS) this.#dropIfOversized();
     // Replicated writes also make the cache grow.
+    for (const name of this.#large.keys()) this.#countLarge(Buffer.from(name, 'latin1'), name, false);
     this.evict();
     this.dataset.compact();
     // Prefetched keys that no command has used would keep their requests in memory.

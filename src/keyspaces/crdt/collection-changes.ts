@@ -49,8 +49,15 @@ export class CollectionChanges {
   readonly #records: FieldRecords;
   readonly #conflicts: ConflictJournal;
   readonly #deleter: CollectionDeleter;
+  readonly #allowsLarge: () => boolean;
 
-  constructor(records: FieldRecords, conflicts: ConflictJournal, deleter: CollectionDeleter) {
+  constructor(
+    records: FieldRecords,
+    conflicts: ConflictJournal,
+    deleter: CollectionDeleter,
+    allowsLarge: () => boolean,
+  ) {
+    this.#allowsLarge = allowsLarge;
     this.#deleter = deleter;
     this.#records = records;
     this.#conflicts = conflicts;
@@ -65,7 +72,7 @@ export class CollectionChanges {
     const { nowMs, stats, visible } = state;
     const { isReplaced, edits, size, expiryAtMs } = edited;
     const written = edits.filter(({ value }) => value !== undefined);
-    const error = written.length === 0 ? undefined : exceededLimit(state, written, size);
+    const error = written.length === 0 ? undefined : this.#exceededLimit(state, written, size);
     if (error !== undefined) return error;
     const hasChanged = isReplaced || written.length > 0 || size < visible.size;
     const changes = hasChanged ? this.#deletionsBefore(state, isReplaced, edited.isOverwrite, written) : [];
@@ -159,12 +166,12 @@ export class CollectionChanges {
       ...expiry,
     ];
   }
-}
 
-/** @param size the number of the collection's fields after the command. */
-function exceededLimit({ key, visible }: KeyState, written: readonly FieldEdit[], size: number): string | undefined {
-  if (key.length > MAX_COLLECTION_KEY_BYTES) return KEY_IS_TOO_LONG;
-  if (written.some(({ name }) => name.length - 1 > MAX_FIELD_BYTES)) return FIELD_IS_TOO_LONG;
-  // A merge never rejects fields, so a collection may already exceed the limit.
-  return size > Math.max(MAX_FIELDS, visible.size) ? TOO_MANY_FIELDS : undefined;
+  /** @param size the number of the collection's fields after the command. */
+  #exceededLimit({ key, visible }: KeyState, written: readonly FieldEdit[], size: number): string | undefined {
+    if (key.length > MAX_COLLECTION_KEY_BYTES) return KEY_IS_TOO_LONG;
+    if (written.some(({ name }) => name.length - 1 > MAX_FIELD_BYTES)) return FIELD_IS_TOO_LONG;
+    // A merge never rejects fields, so a collection may already exceed the limit.
+    return size > Math.max(MAX_FIELDS, visible.size) && !this.#allowsLarge() ? TOO_MANY_FIELDS : undefined;
+  }
 }

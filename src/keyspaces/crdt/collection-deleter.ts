@@ -16,11 +16,13 @@ import { sizeOfSpans, type Write } from './write-order.ts';
 /** The tombstones that a key's deleter writes at a time. */
 const TOMBSTONES_PER_STEP = 500;
 
-/** What deleting a collection needs to know of its replica. */
-export interface DeleterHost {
+/** What writing to a collection needs to know of its replica. */
+export interface WriterHost {
   readonly self: ActorIndex;
   /** Whether all members know deletion registers. */
   hasRegisters(): boolean;
+  /** Whether commands may grow a collection beyond `MAX_FIELDS`. */
+  allowsLarge(): boolean;
   /** Whether this replica has every write of the dot's process in the slot, up to that one. */
   hasWritesUpTo(slot: number, dot: Dot): boolean;
 }
@@ -38,12 +40,12 @@ type ChangedFields = Map<string, { readonly name: Buffer; readonly observed: Sto
  */
 export class CollectionDeleter {
   readonly #records: FieldRecords;
-  readonly #host: DeleterHost | undefined;
+  readonly #host: WriterHost | undefined;
   /** The keys whose tombstones this process may owe, by `keyName`. */
   readonly #owing = new Map<string, ChangedFields>();
 
   /** @param host undefined for a store that is only read. */
-  constructor(records: FieldRecords, host: DeleterHost | undefined) {
+  constructor(records: FieldRecords, host: WriterHost | undefined) {
     this.#records = records;
     this.#host = host;
   }

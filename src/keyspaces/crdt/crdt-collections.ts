@@ -4,6 +4,7 @@ import { fieldKeyOf } from '../../lib/field-key.ts';
 import { asBuffer } from '../../lib/own-bytes.ts';
 import { SeededRandom } from '../../lib/seeded-random.ts';
 import { WorkingMemory } from '../../lib/working-memory.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
 import type { Digest } from '../../storage/merkle/contribution.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
 import type { Mutation } from '../../storage/operations/mutation.ts';
@@ -13,17 +14,18 @@ import type { ConflictJournal } from '../../storage/records/conflict-journal.ts'
 import { NEVER } from '../../storage/records/record.ts';
 import { type CachedField, type CacheHost, CollectionCache } from './collection-cache.ts';
 import { CollectionChanges } from './collection-changes.ts';
-import { CollectionDeleter, type DeleterHost } from './collection-deleter.ts';
+import { CollectionDeleter, type WriterHost } from './collection-deleter.ts';
+import { CollectionLoads } from './collection-loads.ts';
 import { cutoffOf, obsoleteLifetimes, pendingExpiryOf, resolveLifetimes } from './expiry-crdt.ts';
 import { ALREADY_DUE } from './field-index.ts';
 import { FieldIndexer, type FieldListener } from './field-indexer.ts';
 import { FieldRecords, type KeyState, type LiveField } from './field-records.ts';
-import { fieldsMs, MAX_FIELDS, TOO_MANY_FIELDS, tooLittleMemory } from './limits.ts';
+import { fieldsMs, MAX_FIELDS, MAX_RECORDS_OF_TRANSACTION, TOO_MANY_RECORDS, tooLittleMemory } from './limits.ts';
 import { PagedDumps } from './paged-dumps.ts';
 import { deletionOf, expiryDeletionOf, type RecordChange } from './record-changes.ts';
 
 /** Up to three arguments per field (GEOADD), plus the command name, the key and options. */
-const MAX_ARGUMENTS = 3 * MAX_FIELDS + 8;
+const MAX_ARGUMENTS = 3 * MAX_RECORDS_OF_TRANSACTION + 8;
 
 /** An allowance for the heap that the deletion of a field takes until it is acknowledged. */
 const DELETION_BYTES = 1_024;
@@ -70,6 +72,7 @@ export class CrdtCollections implements FieldListener {
   readonly records: FieldRecords;
   readonly changes: CollectionChanges;
   readonly deleter: CollectionDeleter;
+  readonly loads: CollectionLoads;
   readonly dumps: PagedDumps;
   readonly #store: RecordStore;
   readonly #host: CacheHost;
@@ -78,15 +81,20 @@ export class CrdtCollections implements FieldListener {
   constructor(
     store: RecordStore,
     conflicts: ConflictJournal,
-    host: CacheHost = { workingMemory: new WorkingMemory(), random: new SeededRandom(0) },
-    deleterHost?: DeleterHost,
+    host: CacheHost = { workingMemory: new WorkingMemory(), random: new SeededRandom(0), later: action => action() },
+    writer?: WriterHost,
   ) {
     this.#host = host;
     this.#store = store;
     this.records = new FieldRecords(store, key => this.uncache(key), host.orderedFields);
     store.fieldObserver = new FieldIndexer(store, this.records, this);
-    this.deleter = new CollectionDeleter(this.records, deleterHost);
-    this.changes = new CollectionChanges(this.records, conflicts, this.deleter);
+    this.deleter = new CollectionDeleter(this.records, writer);
+    this.changes = new CollectionChanges(this.records, conflicts, this.deleter, () => writer?.allowsLarge() === true);
+    this.loads = new CollectionLoads(
+      this.records,
+      () => this.cache,
+      action => host.later(action),
+    );
     this.dumps = new PagedDumps(store, this.records, host.workingMemory);
   }
 
@@ -170,19 +178,25 @@ export class CrdtCollections implements FieldListener {
 
   /** @returns an error for a write with too many arguments, so that it need not run to find that out. */
   refusalOf({ command, args }: Call): string | undefined {
-    return command?.mayGrow && args.length > MAX_ARGUMENTS ? TOO_MANY_FIELDS : this.refusalOfDeletions(args.length);
+    return command?.mayGrow && args.length > MAX_ARGUMENTS ? TOO_MANY_RECORDS : this.refusalOfDeletions(args.length);
   }
 
   /** @returns an error if this many deletions in one command would exceed the working memory. */
   refusalOfDeletions(count: number): string | undefined {
     const { heapBytes } = this.#host.workingMemory.limits;
     const bytes = DELETION_BYTES * count;
-    return count > MAX_ARGUMENTS && bytes > heapBytes ? tooLittleMemory(bytes, heapBytes) : undefined;
+    return count > MAX_RECORDS_OF_TRANSACTION && bytes > heapBytes ? tooLittleMemory(bytes, heapBytes) : undefined;
   }
 
   /** Call before deleting all of the key's records, or if the changes of a command were not all applied. */
   uncache(key: Uint8Array): void {
     this.#cache?.drop(asBuffer(key));
+    this.loads.outdate(loading => loading.equals(key));
+  }
+
+  /** Whether the key has more fields, even hidden ones, than can be visited at once. */
+  isLarge(slot: number, key: Uint8Array): boolean {
+    return this.fieldCount(slot, key) > MAX_FIELDS;
   }
 
   /**
@@ -272,10 +286,17 @@ export class CrdtCollections implements FieldListener {
 
   fieldsChanged(key: Buffer, fields: readonly CachedField[]): void {
     this.#cache?.update(key, fields);
+    this.loads.fieldsChanged(key, fields);
+    this.dumps.changed(key, fields);
   }
 
   fieldsDropped(slot?: number): void {
     this.dumps.drop(slot);
+    if (slot !== undefined && this.#cache?.hasLarge) {
+      this.loads.outdate(key => slotOf(key) === slot);
+      return this.#cache.dropSlot(slot);
+    }
+    this.loads.outdate(() => true);
     this.#cache?.dispose();
     this.#cache = undefined;
   }

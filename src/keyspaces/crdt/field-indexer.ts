@@ -1,12 +1,12 @@
 import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
-import { asBuffer } from '../../lib/own-bytes.ts';
+import { asBuffer, NO_BYTES } from '../../lib/own-bytes.ts';
 import { sum } from '../../lib/sum.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import type { FieldObserver } from '../../storage/observers.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
 import { type FieldMap, indexOfField, isSameField, type MappedField } from '../../storage/records/field-map.ts';
-import { NEVER } from '../../storage/records/record.ts';
+import { dotsOf, NEVER } from '../../storage/records/record.ts';
 import type { CachedField } from './collection-cache.ts';
 import type { CollectionDeleter } from './collection-deleter.ts';
 import { CollectionStats, type LiveRecord } from './collection-stats.ts';
@@ -15,7 +15,7 @@ import { FieldIndex } from './field-index.ts';
 import { isDeletionName, isExpiryName, typeOfName } from './field-names.ts';
 import { type FieldRecords, isLive, type LiveField } from './field-records.ts';
 import { NamesByTime } from './names-by-time.ts';
-import { orderKeyOf } from './write-order.ts';
+import { orderKeyOf, withWrite } from './write-order.ts';
 
 /** Is notified synchronously when fields change. */
 export interface FieldListener {
@@ -75,8 +75,18 @@ export class FieldIndexer implements FieldObserver {
     if (name.length === 0) this.#mapChanged(key, stats, ref);
     // Otherwise it is a copy, which counts once the map is promoted.
     else if (!stats.isMap) this.#recordChanged(key, stats, name, hash, ref);
+    if (stats.isOrdered) this.#trackWrites(key, stats, ref);
     this.#before = undefined;
     this.#mapBefore = undefined;
+  }
+
+  #trackWrites(key: Buffer, { records, newest }: CollectionStats, ref: RecordRef): void {
+    const [{ latestWrites }, name] = [this.#records, keyName(key)];
+    if (records === 0) latestWrites.delete(name);
+    if (ref === NO_RECORD) return;
+    const record = this.#store.records.read(ref, NO_BYTES);
+    const latest = latestWrites.get(name) ?? { actor: record.dot.actor, stamp: newest, othersStamp: newest };
+    latestWrites.set(name, dotsOf(record).reduce(withWrite, latest));
   }
 
   stringChanged(slot: number, bytes: Uint8Array): void {
@@ -206,8 +216,8 @@ export class FieldIndexer implements FieldObserver {
     if (!this.#records.index?.entries.slots.has(slot)) return;
     this.#records.index.dropSlot(slot);
     this.#records.deadlines?.dropSlot(slot);
-    for (const name of this.#records.deletions.keys())
-      if (slotOf(Buffer.from(name, 'latin1')) === slot) this.#records.deletions.delete(name);
+    for (const byKey of [this.#records.deletions, this.#records.latestWrites])
+      for (const name of byKey.keys()) if (slotOf(Buffer.from(name, 'latin1')) === slot) byKey.delete(name);
     this.#records.dropBuckets();
     this.#listener.fieldsDropped(slot);
   }
@@ -216,6 +226,7 @@ export class FieldIndexer implements FieldObserver {
     this.#records.index = undefined;
     this.#records.deadlines = undefined;
     this.#records.deletions.clear();
+    this.#records.latestWrites.clear();
     this.#records.dropBuckets();
     this.#listener.fieldsDropped();
   }

@@ -18,7 +18,7 @@ import type { FieldIndex } from './field-index.ts';
 import { isExpiryName, registerIn, typeOfName } from './field-names.ts';
 import { ORDERED_FIELDS } from './limits.ts';
 import type { NamesByTime } from './names-by-time.ts';
-import { type Split, sizeOfSpans, type Write } from './write-order.ts';
+import { type LatestWrites, type Split, sizeOfSpans, type Write } from './write-order.ts';
 
 /** A collection's record that is not a tombstone, on its own or in a field map. Valid until the store changes. */
 export interface LiveField {
@@ -75,6 +75,8 @@ export class FieldRecords {
   deadlines: NamesByTime | undefined;
   /** By `keyName`. Only large collections have any, and only until they are swept. */
   readonly deletions = new Map<string, Deletions>();
+  /** By `keyName`, for the keys whose index is ordered. */
+  readonly latestWrites = new Map<string, LatestWrites>();
   readonly store: RecordStore;
   /** As `ORDERED_FIELDS`. */
   readonly orderedFields: number;

@@ -1,8 +1,8 @@
 import { needsStrong } from '../../commands/core/errors.ts';
 
 /**
- * Commands cannot grow a collection further. At this size `DEL`, which writes a tombstone per field, blocks the node
- * noticeably.
+ * Visiting more fields at once would block the node, so a larger collection is loaded, compared and exported in slices.
+ * An eviction cannot yield, so no collection of a cache grows beyond this.
  */
 export const MAX_FIELDS = 10_000;
 /** From this size on, a collection is indexed in `write-order.ts`, and its deletion is one record. */
@@ -17,7 +17,7 @@ export const MAX_ELEMENTS_OF_COMMAND = 100_000;
 /** A transaction reads each of its keys, and the client's node tracks each for its session. */
 export const MAX_KEYS_OF_TRANSACTION = 1_000;
 
-/** The records that one transaction may change: enough to replace the largest collection. */
+/** The records that one command or transaction may change. */
 export const MAX_RECORDS_OF_TRANSACTION = 3 * MAX_FIELDS;
 
 /** The extra timeout for replicas to store and acknowledge `count` fields. */
@@ -36,6 +36,9 @@ export function tooLittleMemory(bytes: number | undefined, limitBytes: number): 
 }
 
 export const TOO_MANY_FIELDS = needsStrong(`a collection of more than ${MAX_FIELDS} elements`);
+export const TOO_MANY_RECORDS = needsStrong(
+  `a command or transaction that changes more than ${MAX_RECORDS_OF_TRANSACTION} elements`,
+);
 export const KEY_IS_TOO_LONG = needsStrong(`a collection with a key of more than ${MAX_COLLECTION_KEY_BYTES} bytes`);
 export const FIELD_IS_TOO_LONG = needsStrong(`a field or member of more than ${MAX_FIELD_BYTES} bytes`);
 export const TOO_MANY_ELEMENTS = needsStrong(`a command on more than ${MAX_ELEMENTS_OF_COMMAND} elements`);

@@ -3,7 +3,7 @@ import { type KeyPositions, keyIndexes } from '../../commands/core/description.t
 import type { Call } from '../../commands/core/key-operation.ts';
 import type { CrdtType, ValueType } from '../../storage/records/value-type.ts';
 import { nameOf } from './field-names.ts';
-import { MAX_FIELD_BYTES, MAX_FIELDS } from './limits.ts';
+import { MAX_FIELD_BYTES, MAX_RECORDS_OF_TRANSACTION } from './limits.ts';
 
 const at = (first: number, last = first, step = 1): KeyPositions => ({ first, last, step });
 
@@ -46,12 +46,13 @@ export function namesDeletedBy(call: Call): readonly Buffer[] | undefined {
 
 /**
  * The record names that a call may access if its key has this type. Undefined if it may access any field, or names more
- * than `MAX_FIELDS`.
+ * than a command may change.
  */
 export function namesIn(call: Call, type: CrdtType): readonly Buffer[] | undefined {
   const { args } = call;
   const positions = positionsIn(call);
-  if (positions === undefined || args.length > positions.first + positions.step * MAX_FIELDS) return undefined;
+  if (positions === undefined || args.length > positions.first + positions.step * MAX_RECORDS_OF_TRANSACTION)
+    return undefined;
   const fields = keyIndexes(positions, args.length).map(index => args[index]!);
   return fields.filter(({ length }) => length <= MAX_FIELD_BYTES).map(field => nameOf(type, field));
 }

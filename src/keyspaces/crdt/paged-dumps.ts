@@ -90,6 +90,11 @@ export class PagedDumps {
     if (this.#dumps.size > 0) for (const { snapshot } of this.#dumps.values()) snapshot.willChange(hash, ref);
   }
 
+  changed(key: Buffer, fields: readonly { readonly name: Buffer }[]): void {
+    if (this.#dumps.size === 0) return;
+    for (const { snapshot } of this.#dumps.values()) for (const { name } of fields) snapshot.changed(key, name);
+  }
+
   /** @param slot by default all. */
   drop(slot?: number): void {
     for (const [id, { snapshot }] of this.#dumps) if (snapshot.slot === (slot ?? snapshot.slot)) this.#dumps.delete(id);

@@ -6,6 +6,7 @@
  *
  * The index is a sorted map from `actor u32 · kind u8 · timestamp f64 · hash of the record u32` to the field's name.
  */
+import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import { bisect } from '../../lib/bisect.ts';
 import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
@@ -27,6 +28,17 @@ export interface WriteSpan extends Span {
 export interface Split {
   readonly before: readonly WriteSpan[];
   readonly after: readonly WriteSpan[];
+}
+
+/** Bounds all writes that a replica has of a collection: those of the last writer by this dot, and any others. */
+export interface LatestWrites extends Dot {
+  readonly othersStamp: Stamp;
+}
+
+export function withWrite(latest: LatestWrites, { actor, stamp }: Dot): LatestWrites {
+  if (stamp > latest.stamp)
+    return { actor, stamp, othersStamp: actor === latest.actor ? latest.othersStamp : latest.stamp };
+  return actor === latest.actor || stamp <= latest.othersStamp ? latest : { ...latest, othersStamp: stamp };
 }
 
 const [KIND_AT, STAMP_AT, HASH_AT, KEY_BYTES] = [4, 5, 13, 17];

@@ -10,7 +10,7 @@ import {
   readStored,
 } from '../wire/batch-messages.ts';
 import { Claim, Heartbeat } from '../wire/claim-messages.ts';
-import { CompareFields, DifferingFields } from '../wire/field-messages.ts';
+import { CompareFields, CompareRanges, DifferingFields, DifferingRanges } from '../wire/field-messages.ts';
 import type { Forward, ForwardReply } from '../wire/forward-messages.ts';
 import { Flushed } from '../wire/key-messages.ts';
 import type { Layout } from '../wire/layout.ts';
@@ -154,6 +154,8 @@ export class MessageRouter {
     this.#on(BaseMissing, (from, reply) => writes.onBaseMissing(from, reply));
     this.#on(CompareFields, (from, request) => reads.comparisons.onCompare(from, request));
     this.#on(DifferingFields, (from, reply) => reads.comparisons.onDiffering(from, reply));
+    this.#on(CompareRanges, (from, request) => reads.comparisons.ranges.onCompare(from, request));
+    this.#on(DifferingRanges, (from, reply) => reads.comparisons.ranges.polls.receive(from, reply.id, reply));
     this.#on(FallbackRequest, (from, request) => fallback.onRequest(from, request, slotOf(request.key)));
     this.#on(VectorQuery, (from, query) => vectorQueries.onQuery(from, query));
     this.#on(VectorReply, (from, reply) => vectorQueries.onReply(from, reply));

@@ -284,6 +284,7 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
       deletesMissingFields: deletesMissing,
       repeatsDeletions: false,
     });
+    if (effect.awaitLoad) return effect.awaitLoad(sink, () => this.run(operation, sink));
     const { outcome, changes } = effect;
     if (!isWrite(operation)) return effect.publishingTo(sink).complete(outcome);
     // `#refusalOf` has admitted the value of a mutation.

@@ -9,6 +9,7 @@ import { pendingExpiryOf } from '../crdt/expiry-crdt.ts';
 import { idOfName, NO_VALUE, nameOf } from '../crdt/field-names.ts';
 import type { KeyState } from '../crdt/field-records.ts';
 import { KeyEdits } from '../crdt/key-edits.ts';
+import { MAX_FIELDS } from '../crdt/limits.ts';
 import { StringHistory } from './string-changes.ts';
 
 /** A command on named fields loads the whole collection only up to this size. */
@@ -58,6 +59,13 @@ export class AccessedKey {
     this.expiryAtMs = isString ? store.records.expiryAtMs(ref) : visible.type ? pendingExpiryOf(stats!, nowMs) : NEVER;
     const isCollection = !isString && visible.type !== undefined;
     if (isCollection) collections.records.index!.countHit(key);
+    // Their records may not be dropped yet, and the cache would count them.
+    const due = visible.size > MAX_FIELDS ? collections.records.deadlines?.dueOf(key, nowMs) : undefined;
+    if (due?.length)
+      cache.update(
+        key,
+        due.map(name => ({ name, value: undefined })),
+      );
     this.#isKept = isCollection && cache.has(state);
     if (!this.#isKept) {
       if (cache.dataset.has(key)) cache.drop(key);
@@ -112,7 +120,7 @@ export class AccessedKey {
     const part = this.#part!;
     const former = part.placeholder;
     const names = wanted?.length === 0 || stats!.bytes > MAX_BYTES_LOADED_WHOLE ? wanted : undefined;
-    const stored = names?.flatMap(name => records.liveField(key, name) ?? []) ?? records.fieldsOf(key);
+    const stored = names?.flatMap(name => records.liveField(key, name) ?? []) ?? records.visibleFieldsOf(this.state);
     const isNew = (name: Buffer): boolean => part.known.size === 0 || !part.known.has(idOfName(name));
     const fields: CachedField[] = [];
     for (const field of stored) {
@@ -145,13 +153,32 @@ export class AccessedKey {
     const { cache } = this.collections;
     const { key } = this.state;
     if (this.#isKept && !this.mayHaveChanged && this.expiryAtMs === NEVER) return;
-    const isCurrent = !this.mayHaveChanged || (isStored && !this.edits.isReplaced);
+    const isCurrent = !this.mayHaveChanged || ((isStored || this.#isUndoable) && !this.edits.isReplaced);
     const found = isCurrent && (this.#isKept || this.type === undefined) ? cache.find(key) : undefined;
     if (found === undefined || found.type === 'string' || found.type !== (this.type ?? found.type))
       return cache.drop(key);
     // Between transactions, the cache has no expiry times.
     if (found.expiryAtMs !== NEVER) cache.dataset.expireAt(key, NEVER);
     if (this.type === undefined) cache.keep(key);
+    if (!isStored) this.undo();
+  }
+
+  /** A large collection takes too long to load again. */
+  get #isUndoable(): boolean {
+    return this.state.visible.size > MAX_FIELDS;
+  }
+
+  /** Takes the run's changes out of the cache. Call this after `release`. */
+  undo(): void {
+    const { cache, records } = this.collections;
+    const { key, visible } = this.state;
+    if (!this.mayHaveChanged) return;
+    if (!this.#isUndoable) return cache.drop(key);
+    const stored = ({ name }: { readonly name: Buffer }): CachedField => {
+      const field = records.liveField(key, name);
+      return field !== undefined && records.isVisible(field, visible) ? field : { name, value: undefined };
+    };
+    cache.update(key, Array.from(this.edits.fields.values(), stored));
   }
 }
 

@@ -17,6 +17,11 @@ export interface Rules {
 export interface Effect {
   readonly outcome: Outcome;
   readonly changes: readonly RecordChange[];
+  /**
+   * Set if the transaction needs a large collection in the cache. Instead of using the effect, the caller then calls
+   * this, and runs the operation again when it calls `retry`. Otherwise the sink gets an error.
+   */
+  readonly awaitLoad?: (sink: OutcomeSink, retry: () => void) => void;
   discard(): void;
   /** Call this as it commits. Wraps the client's sink, so that a success publishes the keyspace events and messages. */
   publishingTo(sink: OutcomeSink): OutcomeSink;

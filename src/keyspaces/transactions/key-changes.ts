@@ -4,7 +4,7 @@ import type { Mutation } from '../../storage/operations/mutation.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { idOfName } from '../crdt/field-names.ts';
 import { NOTHING_VISIBLE } from '../crdt/field-records.ts';
-import { MAX_COLLECTION_KEY_BYTES } from '../crdt/limits.ts';
+import { MAX_COLLECTION_KEY_BYTES, MAX_RECORDS_OF_TRANSACTION, TOO_MANY_RECORDS } from '../crdt/limits.ts';
 import { observedDeletions } from '../crdt/observed-fields.ts';
 import { deletionOf, type RecordChange } from '../crdt/record-changes.ts';
 import type { AccessedKey } from './accessed-key.ts';
@@ -54,6 +54,7 @@ function differenceOf(
   const isOverwrite = isReplaced && accessed.mayBeOverwritten;
   const leavesTombstone = history.isDeleted && deletesMissingKeys;
   if (found === undefined && (before === undefined ? leavesTombstone : isOverwrite)) return ofKey([{ kind: 'delete' }]);
+  if (isReplaced && accessed.size > MAX_RECORDS_OF_TRANSACTION) return TOO_MANY_RECORDS;
   const isNew = isReplaced || before === undefined;
   // A string that a fast clock has expired would hide the new fields. Without the string, its hidden ones would return.
   const isUnderString =

@@ -3,9 +3,9 @@ import {
   FIELD_IS_TOO_LONG,
   KEY_IS_TOO_LONG,
   MAX_KEYS_OF_TRANSACTION,
-  MAX_RECORDS_OF_TRANSACTION,
   TOO_MANY_ELEMENTS,
   TOO_MANY_FIELDS,
+  TOO_MANY_RECORDS,
 } from '../crdt/limits.ts';
 
 /** A transaction cannot yield, so its node stands still meanwhile. This many steps of a script take about 0.2 s. */
@@ -16,9 +16,6 @@ export const TOO_MUCH_WORK = needsStrong('a script or transaction with this many
 export const TOO_MANY_KEYS = needsStrong(`a script or transaction on more than ${MAX_KEYS_OF_TRANSACTION} keys`);
 export const TOO_MANY_DECLARED_KEYS = needsStrong(
   `a command or transaction on more than ${MAX_KEYS_OF_TRANSACTION} keys`,
-);
-export const TOO_MANY_RECORDS = needsStrong(
-  `a script or transaction that changes more than ${MAX_RECORDS_OF_TRANSACTION} elements`,
 );
 
 /** The error for an `MSET` or `DEL` that has exceeded a limit, and from an owner of 0.8.0 also for a `MULTI`. */

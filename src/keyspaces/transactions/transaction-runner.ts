@@ -25,8 +25,11 @@ import { typeOfName } from '../crdt/field-names.ts';
 import { KeyEdits } from '../crdt/key-edits.ts';
 import {
   MAX_ELEMENTS_OF_COMMAND,
+  MAX_FIELDS,
   MAX_KEYS_OF_TRANSACTION,
+  MAX_RECORDS_OF_TRANSACTION,
   TOO_MANY_ELEMENTS,
+  TOO_MANY_RECORDS,
   tooLittleMemory,
 } from '../crdt/limits.ts';
 import { changesOnlyFields, isSizeQuery, namesDeletedBy, namesIn } from '../crdt/named-fields.ts';
@@ -58,6 +61,8 @@ export interface Run {
   misses: number;
   /** Why it was aborted. */
   error: string | undefined;
+  /** Set if that is because it needs this large collection in the cache. */
+  awaited: AccessedKey | undefined;
 }
 
 /** The run in progress. */
@@ -161,6 +166,7 @@ export class TransactionRunner implements ChangeListener {
       hits: 0,
       misses: 0,
       error: undefined,
+      awaited: undefined,
       laterKeys: undefined,
       declared: keys[0],
       load,
@@ -240,7 +246,12 @@ export class TransactionRunner implements ChangeListener {
     const { executor, dataset } = this.cache;
     const workingLimits = this.#host.workingMemory.limits;
     const time = { ms: Math.floor(wallMs), offsetMs: 0 };
-    dataset.shared.enter({ time, logVersion: NEWEST_VERSION, limitBytes: MAX_STORED_BYTES, workingLimits });
+    dataset.shared.enter({
+      time,
+      logVersion: NEWEST_VERSION,
+      limitBytes: dataset.bytes + MAX_STORED_BYTES,
+      workingLimits,
+    });
     dataset.shared.defaultTtlMs = this.#policy.ttlMs ?? 0;
     executor.memory.begin(workingLimits);
     executor.keys.beginRequest(true, this.#host.keyspaceEvents.hasCommandEvents ? this.#events : undefined);
@@ -363,6 +374,10 @@ export class TransactionRunner implements ChangeListener {
       const names = needsFields ? namesIn(call, type) : [];
       const bytes = accessed.bytesToLoad(names);
       if (this.#exceedsLimits(bytes)) return;
+      if (names === undefined && accessed.state.visible.size > MAX_FIELDS) {
+        run.awaited = accessed;
+        return void this.#abort(tooLittleMemory(undefined, this.#host.workingMemory.limits.totalBytes));
+      }
       if (run.keys.length === 1) this.cache.makeRoom(bytes);
       const { dataset } = this.cache;
       const before = dataset.bytes;
@@ -408,7 +423,12 @@ export class TransactionRunner implements ChangeListener {
   }
 
   elementChanged(change: ElementChange): void {
-    this.#editsOf(change.key)?.add(change);
+    const edits = this.#editsOf(change.key);
+    if (edits === undefined) return;
+    if (edits.fields.size > MAX_RECORDS_OF_TRANSACTION && !this.#isCopy(change.key)) this.#abort(TOO_MANY_RECORDS);
+    // Edits that are not recorded cannot be undone.
+    if (this.#run!.error === undefined) edits.add(change);
+    else edits.isReplaced = true;
   }
 
   /** The two methods above hear of what the commands on collections change. This notices everything else. */

@@ -5,6 +5,7 @@ import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import type { CensusQuery } from '../../commands/pubsub/census.ts';
 import { LEADERLESS_BYTE_COPIES } from '../../lib/copy-factors.ts';
 import { sha1Hex } from '../../lib/sha.ts';
+import { keyName } from '../../protocol/redis/key-limits.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { memoryErrorOf } from '../../protocol/resp/request-cost.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
@@ -18,7 +19,7 @@ import { censusQueryOfScripts } from '../census-query.ts';
 import type { StringsAndCollections } from '../crdt/all-keys.ts';
 import { collectionTime } from '../crdt/crdt-collections.ts';
 import { pendingExpiryOf } from '../crdt/expiry-crdt.ts';
-import { MAX_RECORDS_OF_TRANSACTION } from '../crdt/limits.ts';
+import { fieldsMs, MAX_RECORDS_OF_TRANSACTION, TOO_MANY_RECORDS } from '../crdt/limits.ts';
 import { isPagedDump } from '../crdt/paged-dumps.ts';
 import { bytesAddedBy, deletionOf, type RecordChange } from '../crdt/record-changes.ts';
 import type { TransactionHost } from '../engine-host.ts';
@@ -27,12 +28,15 @@ import type { KeyspacePolicy } from '../policy.ts';
 import { AccessedKey } from './accessed-key.ts';
 import { type Effect, plainEffect, type Rules } from './effect.ts';
 import { changesOfKey, observedChangesOfKey } from './key-changes.ts';
-import { TOO_LARGE_TO_BE_ATOMIC, TOO_MANY_RECORDS } from './limit-errors.ts';
+import { TOO_LARGE_TO_BE_ATOMIC } from './limit-errors.ts';
 import { Pacer } from './pacer.ts';
 import { Publisher } from './publisher.ts';
 import { type Run, TransactionRunner } from './transaction-runner.ts';
 
 type Replica = StringsAndCollections & { readonly policy: KeyspacePolicy };
+
+/** A transaction fails if its large collections keep displacing each other from the cache. */
+const MAX_RELOADS = 3;
 
 /** If one of these exceeds a limit, its client's node runs it key by key. */
 const RUN_KEY_BY_KEY: ReadonlySet<string | undefined> = new Set(['mset', 'del', 'unlink']);
@@ -48,6 +52,8 @@ export class Transactions {
   readonly #publisher: Publisher;
   readonly #self: ActorIndex;
   readonly #string = new StoredValue();
+  /** The keys that a transaction has waited for, by `keyName`, as often as it has. */
+  readonly #awaited = new WeakMap<Transaction['commands'], string[]>();
   #runner: TransactionRunner | undefined;
 
   constructor(replica: Replica, host: TransactionHost) {
@@ -101,12 +107,12 @@ export class Transactions {
    * Runs a call that only reads, while there are no keyspace events. The caller counts it as a hit if it uses the
    * outcome.
    *
-   * @returns undefined if the key does not exist.
+   * @returns undefined if the key does not exist, or must be loaded first.
    */
   read(transaction: SlotTransaction): Outcome | undefined {
     const run = this.#run(transaction, this.#host.clock.wallMs());
     this.#release(run, false);
-    return run.hits === 0 ? undefined : outcomeOf(run, transaction.key);
+    return run.hits === 0 || run.awaited ? undefined : outcomeOf(run, transaction.key);
   }
 
   /** Runs a transaction on this replica's records, without changing them. */
@@ -124,6 +130,7 @@ export class Transactions {
     const { stamps } = this.#host;
     const lastStamp = Math.max(stamps.last, stampAt(collectionTime(wallMs, stamps)) - 1);
     const run = this.#run(transaction, wallMs);
+    if (run.awaited !== undefined) return this.#effectOfLoad(transaction, run, run.awaited);
     this.#host.countReads(run.hits, run.misses);
     const changes = this.#changesOf(transaction, run, lastStamp, rules);
     const effect = this.#effectOf(transaction, run, changes);
@@ -132,6 +139,20 @@ export class Transactions {
     if (expiryMs === undefined) return effect;
     effect.discard();
     return this.#transact(transaction, rules, expiryMs);
+  }
+
+  #effectOfLoad({ commands }: SlotTransaction, run: Run, { state }: AccessedKey): Effect {
+    this.#release(run, false);
+    const effect = plainEffect({ status: 'refused', error: run.error! });
+    const awaited = this.#awaited.getOrInsert(commands, []);
+    if (awaited.push(keyName(state.key)) > new Set(awaited).size + MAX_RELOADS) return effect;
+    const awaitLoad: Effect['awaitLoad'] = (sink, retry) => {
+      sink.extendDeadline?.(fieldsMs(state.stats!.records));
+      this.#replica.collections.loads.load(state, error =>
+        error === undefined ? retry() : sink.complete({ status: 'refused', error }),
+      );
+    };
+    return { ...effect, awaitLoad };
   }
 
   /** A handler on the client's node has reduced the command to a mutation of one key, which needs no copy of it. */
@@ -257,8 +278,7 @@ export class Transactions {
       outcome: outcomeOf(run, key),
       changes,
       discard: () => {
-        for (const { mayHaveChanged, state } of run.keys)
-          if (mayHaveChanged) this.#replica.collections.uncache(state.key);
+        for (const accessed of run.keys) accessed.undo();
         cancel?.();
       },
       publishingTo: sink => {

@@ -24,3 +24,36 @@ export const DifferingFields = layout(
   struct({ id: natural, buckets: list(u16, u16), fields: list(u32, struct({ name: bytes, digest })) }),
 );
 export type DifferingFields = ValueOf<typeof DifferingFields>;
+
+/** A range of hashes is compared in this many equal parts. */
+export const RANGE_PARTS = 256;
+
+/** Like `CompareFields`, with the digests of the key's slot in ranges of 2^`bits` hashes. */
+export const CompareRanges = layout(
+  MessageType.compareRanges,
+  checked(
+    struct({
+      id: natural,
+      epoch: u32,
+      db: u8,
+      key: bytes,
+      bits: u8,
+      ranges: list(u8, struct({ fromHash: u32, digests: list(u16, digest) })),
+    }),
+    ({ bits, ranges }) =>
+      (bits === 32 || bits === 24) && ranges.every(({ fromHash }) => fromHash % 2 ** bits === 0)
+        ? undefined
+        : 'it has a range that is no part of the tree',
+  ),
+);
+export type CompareRanges = ValueOf<typeof CompareRanges>;
+
+/**
+ * For the first `compared` ranges. With 32 bits: the first hash of each part that differs. With 24: the replica's records
+ * of the key in those parts.
+ */
+export const DifferingRanges = layout(
+  MessageType.differingRanges,
+  struct({ id: natural, compared: u8, differing: list(u16, u32), fields: list(u32, struct({ name: bytes, digest })) }),
+);
+export type DifferingRanges = ValueOf<typeof DifferingRanges>;

@@ -57,6 +57,8 @@ export const MessageType = {
   vectorQuery: 57,
   vectorReply: 58,
   stored: 59,
+  compareRanges: 62,
+  differingRanges: 63,
 } as const;
 
 /** An encoded message. `head` is scratch memory, valid until the next message is encoded. */

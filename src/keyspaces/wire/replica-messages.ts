@@ -8,6 +8,7 @@ import type { StoredRecord } from '../../storage/records/record.ts';
 import type { ValueDelta } from '../../storage/records/value-delta.ts';
 import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
 import type { KnownVersion } from '../../storage/records/versions.ts';
+import type { LatestWrites } from '../crdt/write-order.ts';
 import { readNatural, readStamp, readWord } from './checked-reads.ts';
 import { bytes, checked, dot, type Field, list, natural, struct, u8, u32, type ValueOf, word } from './fields.ts';
 import { layout } from './layout.ts';
@@ -73,6 +74,8 @@ export interface FieldsSummary {
   readonly digest: Digest;
   /** Undefined if all fields have expired, or the key has other registers than its first expiry. */
   readonly type: CrdtType | undefined;
+  /** Only for a collection that is too large for `CompareFields`. */
+  readonly writes?: LatestWrites | undefined;
 }
 
 const REPLICATED_STATUSES = ['stored', 'behind', 'rebuilding', 'overtaken'] as const;
@@ -81,6 +84,7 @@ const READ_STATUSES = ['same', 'absent', 'record'] as const;
 /** Flags of the reply to a read. */
 const REBUILDING = 1;
 const HAS_FIELDS = 2;
+const HAS_WRITES = 4;
 
 /** Encodes and decodes the messages between coordinators and replicas. Decoders start after the type byte. */
 export class ReplicaMessages {
@@ -155,11 +159,15 @@ export class ReplicaMessages {
 
   encodeReadReply({ id, rebuilding, status, record, fields }: ReplicaReadReply): Encoded {
     const out = this.#begin(MessageType.readReply, id);
-    out.u8((rebuilding ? REBUILDING : 0) | (fields === undefined ? 0 : HAS_FIELDS));
+    out.u8((rebuilding ? REBUILDING : 0) | (fields === undefined ? 0 : HAS_FIELDS) | (fields?.writes ? HAS_WRITES : 0));
     out.u8(READ_STATUSES.indexOf(status));
     if (fields !== undefined) {
       for (const word of fields.digest) out.u32(word);
       out.u8(fields.type === undefined ? CRDT_TYPES.length : CRDT_TYPES.indexOf(fields.type));
+    }
+    if (fields?.writes !== undefined) {
+      this.#records.writeDot(out, fields.writes.actor, fields.writes.stamp);
+      out.natural(fields.writes.othersStamp);
     }
     if (record !== undefined) this.#records.writeVersion(out, record);
     return endMessage(out, record?.value);
@@ -169,8 +177,10 @@ export class ReplicaMessages {
     const id = readNatural(input, 'an operation number');
     const flags = input.u8();
     const status = readWord(input, READ_STATUSES, 'a status');
-    const fields: FieldsSummary | undefined =
+    let fields: FieldsSummary | undefined =
       flags & HAS_FIELDS ? { digest: [input.u32(), input.u32()], type: CRDT_TYPES[input.u8()] } : undefined;
+    if (fields !== undefined && flags & HAS_WRITES)
+      fields = { ...fields, writes: { ...this.#records.readDot(input), othersStamp: readStamp(input) } };
     const record = status === 'record' ? this.#records.readToEnd(input) : undefined;
     return { id, rebuilding: (flags & REBUILDING) !== 0, status, record, fields };
   }

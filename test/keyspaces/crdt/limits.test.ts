@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import { AccessedKey } from '../../../src/keyspaces/transactions/accessed-key.ts';
+import { Cluster } from '../../../src/node/cluster.ts';
 import { executeAlone } from '../../node/execute-alone.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
@@ -8,14 +10,20 @@ import { CrdtNodes, pairs } from './crdt-nodes.ts';
 
 const SELECT_3 = 'needs a strong keyspace, which is linearizable: SELECT 3, or start the nodes with --preset redis';
 
-/** The replies to commands on a hash that has space for one more field. */
-function repliesAtLimit(): readonly string[] {
-  const client = new CrdtNodes(1).client('n1', `HSET h ${pairs(9_999)}`);
+/** The replies to commands on a hash of a cache that has space for one more field. */
+function repliesAtLimit(policy: KeyspacePolicy = { ...EVENTUAL, evictionPolicy: 'allkeys-lru' }): readonly string[] {
+  const client = new CrdtNodes(1, { keyspaces: [policy] }).client('n1', `HSET h ${pairs(9_999)}`);
   return ['HSET h a 1 b 2', 'HLEN h', 'HSET h a 1', 'HSET h a 2', 'HLEN h'].map(line => client.call(line));
 }
 
 describe('a keyspace with CRDT collections', () => {
-  it('accepts 10,000 fields, and no more', () => {
+  it('accepts more than 10,000 fields, unless a member runs 0.8.0', SLOW, () => {
+    expect(repliesAtLimit(EVENTUAL)).toEqual([':2', ':10001', ':0', ':0', ':10001']);
+    plant(Cluster.prototype, 'version', { get: () => 7 });
+    expect(repliesAtLimit(EVENTUAL).at(-1)).toBe(':10000');
+  });
+
+  it('accepts 10,000 fields, and no more, if it evicts', () => {
     const refusal = `-ERR a collection of more than 10000 elements ${SELECT_3}`;
     expect(repliesAtLimit()).toEqual([refusal, ':9999', ':1', ':0', ':10000']);
   });
@@ -31,7 +39,7 @@ describe('a keyspace with CRDT collections', () => {
   });
 
   it.each([
-    [`HSET h ${pairs(20_000)}`, 'a collection of more than 10000 elements'],
+    [`HSET h ${pairs(30_002)}`, 'a command or transaction that changes more than 30000 elements'],
     [`SADD ${'k'.repeat(1025)} x`, 'a collection with a key of more than 1024 bytes'],
     [`SADD s ${'x'.repeat(16_385)}`, 'a field or member of more than 16384 bytes'],
     ['SRANDMEMBER s -10000000', 'a command on more than 100000 elements'],

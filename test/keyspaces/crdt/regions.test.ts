@@ -103,3 +103,17 @@ it.each(Array.from({ length: seedCount(50, 1) }, (_, i) => i + 1))(
     }
   },
 );
+
+it('A large sorted set is ranked in both regions, and its deletion spares what the other one has added', SLOW, () => {
+  const nodes = new RegionNodes('a1 b1').form();
+  for (let first = 0; first < 10_500; first += 3_500)
+    nodes.call('a1', `ZADD z ${Array.from({ length: 3_500 }, (_, i) => `${first + i} m${first + i}`).join(' ')}`);
+  nodes.advance(2_000);
+  expect(nodes.call('b1', 'ZREVRANK z m0')).toBe(':10499');
+  nodes.cut('a');
+  for (const line of ['ZINCRBY z 1 m100', 'ZADD z 2 new']) nodes.call('b1', line);
+  expect(nodes.call('a1', 'DEL z')).toBe(':1');
+  nodes.heal('a');
+  nodes.advance(30_000);
+  for (const node of ['a1', 'b1']) expect(plain(nodes.call(node, 'ZRANGE z 0 -1 WITHSCORES'))).toBe('m100 1 new 2');
+});

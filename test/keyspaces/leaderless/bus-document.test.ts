@@ -11,7 +11,12 @@ import {
   writeStored,
 } from '../../../src/keyspaces/wire/batch-messages.ts';
 import { Claim, Heartbeat } from '../../../src/keyspaces/wire/claim-messages.ts';
-import { CompareFields, DifferingFields } from '../../../src/keyspaces/wire/field-messages.ts';
+import {
+  CompareFields,
+  CompareRanges,
+  DifferingFields,
+  DifferingRanges,
+} from '../../../src/keyspaces/wire/field-messages.ts';
 import { ForwardMessages } from '../../../src/keyspaces/wire/forward-messages.ts';
 import {
   CountedKeys,
@@ -173,6 +178,16 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
   'compare fields': () => layouts.encode(CompareFields, { id: 7, epoch: 1, db: 1, key, digests: [[1, 2]] }),
   'differing fields': () =>
     layouts.encode(DifferingFields, { id: 7, buckets: [0], fields: [{ name: nameOf('set', value), digest: [1, 2] }] }),
+  'compare ranges': () =>
+    layouts.encode(CompareRanges, {
+      id: 7,
+      epoch: 1,
+      db: 1,
+      key,
+      bits: 32,
+      ranges: [{ fromHash: 0, digests: [[1, 2]] }],
+    }),
+  'differing ranges': () => layouts.encode(DifferingRanges, { id: 7, compared: 1, differing: [1 << 24], fields: [] }),
   largeValueNotice: () => layouts.encode(LargeValueNotice, { answers: 'read', id: 7, bytes: 1 << 20 }),
   fallback: () => layouts.encode(FallbackRequest, { id: 7, replicas: 6, epoch: 1, db: 4, key, record }),
   hint: () => layouts.encode(HintHandoff, { id: 7, epoch: 1, db: 0, key, record }),

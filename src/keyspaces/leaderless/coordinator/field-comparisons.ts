@@ -2,16 +2,20 @@ import type { Peer } from '../../../cluster/peers/peer.ts';
 import { Polls } from '../../../cluster/peers/polls.ts';
 import type { Call } from '../../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../../lib/field-key.ts';
+import { keyName } from '../../../protocol/redis/key-limits.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import { collectionTime } from '../../crdt/crdt-collections.ts';
 import { bucketCountFor } from '../../crdt/field-buckets.ts';
 import { EXPIRY_NAME, idOfName } from '../../crdt/field-names.ts';
+import { MAX_FIELDS } from '../../crdt/limits.ts';
 import { namesIn } from '../../crdt/named-fields.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import { CompareFields, DifferingFields } from '../../wire/field-messages.ts';
 import type { FieldsSummary } from '../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
+import { RangeComparisons } from './range-comparisons.ts';
 
 /** The fields that an operation depends on: those that a call reads, all, or only the key's expiry. */
 export type FieldsToRead = Call | 'all' | undefined;
@@ -30,19 +34,21 @@ type FieldsReceiver = (fieldKeys: readonly Buffer[] | string) => void;
  * a digest mismatch.
  *
  * This node sends the digest of each bucket of fields, and the replica responds with its fields in the buckets that
- * differ. So one differing field costs a few kilobytes, however large the collection is.
+ * differ. So one differing field costs a few kilobytes, up to `MAX_FIELDS`. `RangeComparisons` takes larger collections.
  */
 export class FieldComparisons {
+  readonly ranges: RangeComparisons;
   readonly #context: ReplicationContext;
   readonly #polls: Polls<DifferingFields>;
 
   constructor(context: ReplicationContext) {
     this.#context = context;
+    this.ranges = new RangeComparisons(context);
     this.#polls = new Polls({ clock: context.clock, firstId: firstOperationId(context) });
   }
 
   get size(): number {
-    return this.#polls.size;
+    return this.#polls.size + this.ranges.polls.size;
   }
 
   /** `done` is called once, possibly synchronously. */
@@ -62,11 +68,14 @@ export class FieldComparisons {
       const names = wanted === undefined ? [] : namesIn(wanted, type);
       if (names !== undefined) return done([EXPIRY_NAME, ...names].map(name => fieldKeyOf(key, name)));
     }
+    const members = others.map(({ peer }) => peer);
+    const isLarge = (stats?.fields ?? 0) > MAX_FIELDS && this.#context.clusterVersion() >= SINCE.largeCollections;
+    if (isLarge || others.some(({ summary }) => summary?.writes)) return this.ranges.find(keyspace, key, members, done);
     const own = keyspace.collections.records.bucketsOf(key, bucketCountFor(stats?.fields ?? 0));
     const { digests } = own;
     const fieldKeys = new Map<string, Buffer>();
     this.#polls.begin({
-      members: others.map(({ peer }) => peer),
+      members,
       // Leaves the read enough time to try other replicas.
       timeoutMs: limits.requestTimeoutMs / 2,
       needsAllLinks: true,
@@ -91,19 +100,22 @@ export class FieldComparisons {
 
   tick(): void {
     this.#polls.tick();
+    this.ranges.polls.tick();
   }
 }
 
 /** The summary of a key's fields that a replica includes in a read response; undefined if it has none. */
 export function summaryOf(
-  { clock, stamps }: ReplicationContext,
+  context: ReplicationContext,
   { collections }: Keyspace,
   slot: number,
   key: Uint8Array,
 ): FieldsSummary | undefined {
   if (!collections.has(slot, key)) return undefined;
-  const { stats, visible } = collections.stateOf(key, collectionTime(clock.wallMs(), stamps));
+  const { stats, visible } = collections.stateOf(key, collectionTime(context.clock.wallMs(), context.stamps));
   if (!stats!.hasLiveRecords) return undefined;
+  const isLarge = stats!.fields > MAX_FIELDS && context.clusterVersion() >= SINCE.largeCollections;
+  const writes = isLarge ? collections.records.latestWrites.get(keyName(key)) : undefined;
   // The coordinator cannot guess the names of other registers. Without a type it compares all records.
-  return { digest: stats!.digest, type: stats!.hasOtherRegisters ? undefined : visible.type };
+  return { digest: stats!.digest, type: stats!.hasOtherRegisters ? undefined : visible.type, writes };
 }

@@ -12,12 +12,17 @@ import type { ReadPurpose } from './read-quorum.ts';
 /** The limit on concurrent field reads per key. */
 const MAX_FIELD_READS = 1_000;
 
-/** Records an owner whose fields match the local ones neither now nor at the start of the read. */
+/**
+ * Records an owner whose fields match the local ones neither now nor at the start of the read. One that merely lags in a
+ * large collection is left to catch up, except by a deletion and at `all`, which must repair it.
+ */
 export function recordDifferingFields(read: PendingRead, answer: OtherFields): void {
-  const { keyspace, key } = read.here;
+  const { keyspace, slot, key } = read.here;
   const digest = answer.summary?.digest;
   if (isSameDigest(digest, read.knownFields)) return;
   if (isSameDigest(digest, keyspace.collections.digestOf(key))) return;
+  const writes = read.purpose === 'removal' || read.request.need === 'all' ? undefined : answer.summary?.writes;
+  if (writes && writes.othersStamp <= keyspace.vectors.marks.floor && keyspace.hasWritesUpTo(slot, writes)) return;
   read.otherFields = [...read.otherFields.filter(({ peer }) => peer !== answer.peer), answer];
 }
 

@@ -19,6 +19,7 @@ import { NEVER } from '../../../storage/records/record.ts';
 import { collectionTime } from '../../crdt/crdt-collections.ts';
 import { fieldsMs, forwardedFieldsMs, MAX_KEYS_OF_TRANSACTION } from '../../crdt/limits.ts';
 import { namesFields } from '../../crdt/named-fields.ts';
+import { isPagedDump } from '../../crdt/paged-dumps.ts';
 import { bytesAddedBy, type RecordChange } from '../../crdt/record-changes.ts';
 import type { Effect, Rules } from '../../transactions/effect.ts';
 import { overwrittenKeysOf } from '../../transactions/overwritten-keys.ts';
@@ -108,8 +109,12 @@ export class TransactionCoordinator {
     if (operation.kind === 'write') return this.#readMutated(keyspace, operation, sink, done);
     if (operation.call === undefined) return this.#readAll(keyspace, operation, first, done);
     const { slot, key, readNeed: need, witnesses, call: fields, unconfirmedSinceMs } = operation;
-    if (operation.isWrite) this.#read(keyspace, { slot, key, need, witnesses, fields }, 'value', done);
-    else this.#parts.reads.readBatched(keyspace, { slot, key, need, witnesses, fields, unconfirmedSinceMs }, done);
+    if (operation.isWrite) return this.#read(keyspace, { slot, key, need, witnesses, fields }, 'value', done);
+    // The node that writes a large collection need not compare it (`recordDifferingFields`).
+    const prefersWriter =
+      keyspace.placement.needOf(need) > 1 && keyspace.collections.isLarge(slot, key) && !isPagedDump(fields);
+    if (prefersWriter && this.hasMoved(keyspace, { ...operation, needsFirstOwner: true }, sink)) return;
+    this.#parts.reads.readBatched(keyspace, { slot, key, need, witnesses, fields, unconfirmedSinceMs }, done);
   }
 
   /** Whether the write is a plain `SET` that need not read first. */
@@ -218,6 +223,7 @@ export class TransactionCoordinator {
     const { clock } = this.#context;
     const fullSinceMs = this.#parts.window.isFull(keyspace, slot) ? clock.monotonicMs() : undefined;
     const effect = keyspace.transactions.run(operation, this.#rulesOf(pending));
+    if (effect.awaitLoad) return effect.awaitLoad(sink, () => this.#execute(pending));
     if (operation.kind === 'transaction' && this.#hasUnreadKeys({ ...pending, operation }, effect)) return;
     // A long run ends the term and starts over, so it could find the window full each time.
     const mayWait = fullSinceMs !== undefined && clock.monotonicMs() - fullSinceMs < STALL_MS / 2;
