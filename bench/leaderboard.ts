@@ -1,10 +1,11 @@
 /**
  * One sorted set on three in-memory nodes: the CPU time of commands at 10,000 members and at a million, the bytes per
- * member, and the longest pause of any node (`harness/pause-probe.ts`). Exits with 1 if a command costs over twice as
+ * member, and the longest pause of any node (`harness/pause-probe.ts`) while the set is loaded for ranks, and in the
+ * `--seconds` after a `DEL`, an expiry, or the start of an empty node's repair. Exits with 1 if a command costs over twice as
  * much at the larger size, or a pause takes 100 ms.
  *
  *     npm run bench -- leaderboard
- *     npm run bench -- leaderboard --dbs 1,3 --members 200000
+ *     npm run bench -- leaderboard --dbs 1,3 --only costs,del --members 200000 --seconds 30
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -25,11 +26,23 @@ const [KEY, STRONG_DB, SMALL] = ['board', 3, 10_000];
 const [MAX_RATIO, MAX_PAUSE_MS] = [2, 100];
 const [MEMBERS_PER_ZADD, ROUNDS, REQUESTS, PIPELINE] = [500, 3, 1_500, 50];
 const TIMEOUT_MS = 600_000;
+const PHASES = ['costs', 'del', 'expiry', 'repair'] as const;
+type Phase = (typeof PHASES)[number];
 
 const flags = readFlags({
   dbs: { type: 'string', default: '0,1,2,3' },
   members: { type: 'string', default: '1000000' },
+  only: { type: 'string', default: PHASES.join(',') },
+  seconds: { type: 'string', default: '120' },
 });
+const seconds = orRefuse(() => numberFlag('seconds', flags.seconds, 1, 3_600));
+const phases = flags.only.split(',').map(name =>
+  orRefuse(() => {
+    const phase = PHASES.find(each => each === name);
+    if (phase === undefined) throw new Error(`--only: expected some of ${PHASES.join(', ')}`);
+    return phase;
+  }),
+);
 const members = orRefuse(() => numberFlag('members', flags.members, SMALL, 1e8));
 const dbs = flags.dbs.split(',').map(db => orRefuse(() => numberFlag('dbs', db, 0, STRONG_DB)));
 const pauseLog = join(temporaryDirectory(), 'pauses');
@@ -48,7 +61,7 @@ const COMMANDS: Readonly<Record<string, (size: number) => string[]>> = {
 const figures = new Map<string, Map<number, string>>();
 let hasFailed = false;
 
-/** The measurements of one database, on a cluster of its own. */
+/** One phase in one database, on a cluster of its own. */
 class Run {
   readonly #db: number;
   #cluster: Contestant;
@@ -58,27 +71,31 @@ class Run {
     this.#cluster = cluster;
   }
 
-  async measure(): Promise<void> {
+  async measure(phase: Phase): Promise<void> {
+    await (phase === 'costs' ? this.#measureCosts() : this.#measurePauses(phase));
+    await this.#cluster.stop();
+  }
+
+  async #measureCosts(): Promise<void> {
     await this.#fill(0, SMALL);
     const small = await this.#costs(SMALL);
-    await this.#pause('filling it', () => this.#fill(SMALL, members));
-    this.#report(
-      'Bytes per member and node',
-      grouped((await this.#info('memory', /used_memory_dataset:(\d+)/)) / members),
-    );
+    await this.#fill(SMALL, members);
+    const info = String(await this.#send(0, [['INFO', 'memory']]));
+    this.#report('Bytes per member and node', grouped(Number(/used_memory_dataset:(\d+)/.exec(info)![1]) / members));
     for (const [name, micros] of await this.#costs(members)) {
       const ratio = micros / small.get(name)!;
       this.#report(`\`${name}\`, µs`, `${grouped(micros)} (${ratio.toFixed(2)}×)`, ratio > MAX_RATIO);
     }
-    if (this.#db !== STRONG_DB) {
-      await this.#pause('repairing an empty node', () => this.#replaceNode());
-      await this.#pause('loading it there for ranks', () => this.#rankOnAll());
-      await this.#pause('`DEL`', () => this.#remove(['DEL', KEY]));
-      await this.#fill(0, members);
-      await this.#rankOnAll();
-      await this.#pause('expiry', () => this.#remove(['PEXPIRE', KEY, '1000']));
-    }
-    await this.#cluster.stop();
+  }
+
+  async #measurePauses(phase: Exclude<Phase, 'costs'>): Promise<void> {
+    await this.#fill(0, members);
+    await this.#pause('load', () => this.#rankOnAll());
+    if (phase === 'repair') await this.#replaceNode();
+    await this.#pause(phase, async () => {
+      if (phase !== 'repair') await this.#send(0, [phase === 'del' ? ['DEL', KEY] : ['PEXPIRE', KEY, '100']]);
+      await sleep(1000 * seconds);
+    });
   }
 
   #report(name: string, figure: string, isMissed = false): void {
@@ -101,10 +118,6 @@ class Run {
       if (!/^(UNAVAILABLE|STALE|INDETERMINATE|LOADING)/.test(error.message)) throw error;
       process.stderr.write(`${commands[0]![0]} is repeated: ${error.message}\n`);
     }
-  }
-
-  async #info(section: string, pattern: RegExp, node = 0): Promise<number> {
-    return Number(pattern.exec(String(await this.#send(node, [['INFO', section]])))![1]);
   }
 
   async #untilAll(isDone: (node: number) => Promise<boolean>): Promise<void> {
@@ -156,7 +169,7 @@ class Run {
     this.#report(`Longest pause, ms: ${name}`, grouped(longestMs), longestMs >= MAX_PAUSE_MS);
   }
 
-  /** The new process's startup is left out of the pauses. */
+  /** Restarts a node without its data. */
   async #replaceNode(): Promise<void> {
     const [first, second, last] = this.#cluster.servers as [ServerProcess, ServerProcess, ServerProcess];
     const { spawnargs } = last.child;
@@ -168,27 +181,15 @@ class Run {
       new ServerProcess(last.name, last.port, process.execPath, args),
     ]);
     await untilFormed(this.#cluster.servers);
-    writeFileSync(pauseLog, '');
-    await this.#untilAll(async node => (await this.#dataBytes(node)) > 0.9 * (await this.#dataBytes(0)));
-    while ((await this.#send(0, [['COTERIE', 'CONVERGED', `${this.#db}`]]))[0] !== 0) await sleep(2_000);
-  }
-
-  #dataBytes(node: number): Promise<number> {
-    return this.#info('memory', /used_memory_dataset:(\d+)/, node);
-  }
-
-  /** Waits until the fields are swept and their tombstones collected. */
-  async #remove(command: string[]): Promise<void> {
-    const before = await this.#dataBytes(0);
-    await this.#send(0, [command]);
-    await this.#untilAll(async node => (await this.#dataBytes(node)) < before / 20);
   }
 }
 
 const { program } = await buildCheckout();
 const probe = ['--import', fileURLToPath(new URL('harness/pause-probe.ts', import.meta.url))];
-for (const db of dbs)
-  await new Run(db, await startCoterie(3, probe, 'none', { program, flags: () => ['--transfer-rate', '0'] })).measure();
+for (const phase of phases)
+  for (const db of dbs)
+    if (phase === 'costs' || db !== STRONG_DB)
+      await new Run(db, await startCoterie(3, probe, 'none', { program })).measure(phase);
 
 const rows = [...figures].map(([name, byDb]) => [name, ...dbs.map(db => byDb.get(db) ?? '')]);
 const table = markdownTable(['', ...dbs.map(db => `database ${db}`)], rows);

@@ -40,7 +40,10 @@ describe.each([0, 1, 2])('in database %i', db => {
     await untilEqual();
     for (const node of [0, 1, 2]) {
       const reader = cluster.client(node, db);
-      expect([await reader.zrevrank('board', 'm0'), await reader.zrevrange('board', 0, 1)]).toEqual([size - 1, ['m1', `m${size - 1}`]]);
+      expect([await reader.zrevrank('board', 'm0'), await reader.zrevrange('board', 0, 1)]).toEqual([
+        size - 1,
+        ['m1', `m${size - 1}`],
+      ]);
     }
     expect([await writer.del('board'), await writer.zincrby('board', 1, 'm1')]).toEqual([1, '1']);
     await untilEqual();

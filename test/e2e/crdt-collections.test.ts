@@ -162,7 +162,10 @@ describe('two nodes that accepted writes during a partition', () => {
     }
     for (const relay of relays) relay.heal();
     for (const db of DBS)
-      await until('the string has expired on both nodes', async () => (await cluster.client(1, db).exists('replaced')) === 0);
+      await until(
+        'the string has expired on both nodes',
+        async () => (await cluster.client(1, db).exists('replaced')) === 0,
+      );
   });
 
   it('lack a field that only a killed node has on its disk, until that node returns', async () => {

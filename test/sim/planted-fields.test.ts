@@ -92,7 +92,7 @@ describe('the simulator catches within 50 seeds', () => {
       count.call(this, { ...reply, held: reply.held.map(() => 1) });
     };
     plant(TombstoneBatch.prototype, 'count', { value: trusting });
-    expectCaught(['come-back', 'step-back'], briefly(0, 9, { loss: 0.2 }));
+    expectCaught(['come-back', 'step-back'], briefly(0, 6, { loss: 0.2 }));
   });
 
   test('a sweep that deletes the expiry and leaves the fields', SLOW, () => {

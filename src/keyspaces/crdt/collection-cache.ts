@@ -246,8 +246,8 @@ export class CollectionCache {
     this.#largeBytes -= this.#large.get(name) ?? 0;
     this.#large.delete(name);
     this.dataset.remove(key);
-    // The next collection may be loaded before `compact` runs, and reuses these pages.
-    this.dataset.collections.pages.freeReleased(PER_SLICE.elements);
+    // The next collection may be loaded before `compact` runs, and reuses these pages. That frees the rest.
+    this.dataset.collections.pages.freeReleased(PER_SLICE.records);
   }
 
   dropSlot(slot: number): void {

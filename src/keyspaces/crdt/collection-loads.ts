@@ -64,7 +64,7 @@ export class CollectionLoads {
     const cache = this.#cache();
     const error = load.isOutdated ? undefined : this.#loadSlice(load, cache);
     if (error === undefined && !load.isOutdated && load.nextHash >= 0) return this.#later(this.#step);
-    cache.endLoad(load.nextHash < 0 && error === undefined ? load.state.key : undefined);
+    cache.endLoad(!load.isOutdated && error === undefined ? load.state.key : undefined);
     this.#loads.delete(name);
     const hasNext = this.#loads.size > 0;
     for (const done of load.waiting) done(error);

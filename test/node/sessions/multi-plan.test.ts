@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { pairs } from '../../keyspaces/crdt/crdt-nodes.ts';
 import { defaultNodes, multi, scriptOf } from '../../keyspaces/transactions/transaction-nodes.ts';
 
 const hit = (key: string): string[] => [`SET ${key} 0 PX 900000 NX`, `INCR ${key}`];
@@ -40,8 +39,8 @@ describe.each([0, 1, 2])('a MULTI in database %i', db => {
 
   it('changes nothing in a slot on which it exceeds a limit', () => {
     const client = defaultNodes().at('n1', db);
-    const tooLarge = ['SET {h}k v', `HSET h ${pairs(10_001)}`, 'PUBLISH c m'];
-    expect(multi(client, ...tooLarge)).toMatch(/^\*3( -ERR a collection of more than [^*]*?redis){3}$/);
+    const tooLarge = ['SET {h}k v', `HSET h ${'f'.repeat(16_385)} v`, 'PUBLISH c m'];
+    expect(multi(client, ...tooLarge)).toMatch(/^\*3( -ERR a field or member of more than [^*]*?redis){3}$/);
     expect(multi(client, ...sets(1_001, '{h}'))).toMatch(/^\*1001 -ERR .* on more than 1000 keys/);
     expect(client.call('DBSIZE')).toBe(':0');
   });
