@@ -42,7 +42,7 @@ describe.each([0, 1, 2])('the deletion of a large collection in database %i', db
   ])('by %s takes effect without a tombstone of a field', (line, type, keys) => {
     const nodes = withHash(db);
     // Without sessions, only anti-entropy proves to another coordinator that it has missed no field.
-    if (db === 1) nodes.at('n1', db).call('COTERIE SYNC');
+    if (db === 1) nodes.advance(15_000);
     holdTombstones();
     nodes.client('n1', `SELECT ${db}`, ...(type === '+set' ? ['SADD s m'] : []), line);
     nodes.advance(1_000);
