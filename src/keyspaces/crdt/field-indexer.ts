@@ -1,6 +1,7 @@
 import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
 import { asBuffer, NO_BYTES } from '../../lib/own-bytes.ts';
 import { sum } from '../../lib/sum.ts';
+import { COST, workMeter } from '../../lib/time-slices.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import type { FieldObserver } from '../../storage/observers.ts';
@@ -16,6 +17,9 @@ import { isDeletionName, isExpiryName, typeOfName } from './field-names.ts';
 import { type FieldRecords, isLive, type LiveField } from './field-records.ts';
 import { NamesByTime } from './names-by-time.ts';
 import { orderKeyOf, withWrite } from './write-order.ts';
+
+/** The work of a change in the trees of a large collection's index and cache. Mirrors size their merges by it. */
+const ORDERED_CHANGE_UNITS = (4 * COST.command) / COST.lookup;
 
 /** Is notified synchronously when fields change. */
 export interface FieldListener {
@@ -75,7 +79,10 @@ export class FieldIndexer implements FieldObserver {
     if (name.length === 0) this.#mapChanged(key, stats, ref);
     // Otherwise it is a copy, which counts once the map is promoted.
     else if (!stats.isMap) this.#recordChanged(key, stats, name, hash, ref);
-    if (stats.isOrdered) this.#trackWrites(key, stats, ref);
+    if (stats.isOrdered) {
+      workMeter.units += ORDERED_CHANGE_UNITS;
+      this.#trackWrites(key, stats, ref);
+    }
     this.#before = undefined;
     this.#mapBefore = undefined;
   }
