@@ -2,9 +2,18 @@ import { type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import type { ConflictJournal } from '../../storage/records/conflict-journal.ts';
 import { NEVER } from '../../storage/records/record.ts';
-import { hasPassed, MAX_LIFETIMES, NO_EXPIRY, newestFirst, pendingExpiryOf, valueOfExpiry } from './expiry-crdt.ts';
+import type { CollectionDeleter } from './collection-deleter.ts';
+import {
+  cutoffOf,
+  hasPassed,
+  MAX_LIFETIMES,
+  NO_EXPIRY,
+  newestFirst,
+  pendingExpiryOf,
+  valueOfExpiry,
+} from './expiry-crdt.ts';
 import { idOfName } from './field-names.ts';
-import { deadlineOf, type FieldRecords, isDue, type KeyState } from './field-records.ts';
+import { deadlineOf, type FieldRecords, isDue, type KeyState, type LiveField } from './field-records.ts';
 import type { FieldEdit, KeyEdits } from './key-edits.ts';
 import {
   FIELD_IS_TOO_LONG,
@@ -39,8 +48,17 @@ export interface EditedCollection extends Pick<KeyEdits, 'isReplaced'> {
 export class CollectionChanges {
   readonly #records: FieldRecords;
   readonly #conflicts: ConflictJournal;
+  readonly #deleter: CollectionDeleter;
+  readonly #allowsLarge: () => boolean;
 
-  constructor(records: FieldRecords, conflicts: ConflictJournal) {
+  constructor(
+    records: FieldRecords,
+    conflicts: ConflictJournal,
+    deleter: CollectionDeleter,
+    allowsLarge: () => boolean,
+  ) {
+    this.#allowsLarge = allowsLarge;
+    this.#deleter = deleter;
     this.#records = records;
     this.#conflicts = conflicts;
   }
@@ -54,7 +72,7 @@ export class CollectionChanges {
     const { nowMs, stats, visible } = state;
     const { isReplaced, edits, size, expiryAtMs } = edited;
     const written = edits.filter(({ value }) => value !== undefined);
-    const error = written.length === 0 ? undefined : exceededLimit(state, written, size);
+    const error = written.length === 0 ? undefined : this.#exceededLimit(state, written, size);
     if (error !== undefined) return error;
     const hasChanged = isReplaced || written.length > 0 || size < visible.size;
     const changes = hasChanged ? this.#deletionsBefore(state, isReplaced, edited.isOverwrite, written) : [];
@@ -69,9 +87,10 @@ export class CollectionChanges {
   }
 
   /** Sets the key's expiry: in the newest lifetime, or in a new one if that has expired. */
-  ofExpiry({ key, nowMs, stats, visible }: KeyState, atMs: number): RecordChange {
+  ofExpiry({ key, nowMs, stats }: KeyState, atMs: number): RecordChange {
+    const cutoffMs = cutoffOf(stats ?? NO_EXPIRY, nowMs);
     const write = (register: number, sinceMs = register): RecordChange => {
-      const value = valueOfExpiry({ atMs, cutoffMs: visible.cutoffMs }, sinceMs === register ? undefined : sinceMs);
+      const value = valueOfExpiry({ atMs, cutoffMs }, sinceMs === register ? undefined : sinceMs);
       return expiryChangeOf(key, register, value, nowMs);
     };
     const isExpired = stats !== undefined && hasPassed(stats.atMs, nowMs);
@@ -89,34 +108,43 @@ export class CollectionChanges {
    * - The client asked to overwrite the key. Removing all visible fields, as `SPOP` may, does not count.
    * - The write increments an expired field, which must start from 0.
    * - A replica is down, so nothing is swept, and expired fields have piled up while the key was recreated repeatedly.
+   *   A write then deletes more of them than it adds.
    */
   #deletionsBefore(
-    { key, nowMs, stats, visible }: KeyState,
+    state: KeyState,
     isReplaced: boolean,
     isOverwrite: boolean,
     written: readonly FieldEdit[],
   ): RecordChange[] {
+    const { key, nowMs, stats, visible } = state;
+    const { cutoffMs } = visible;
     const records = this.#records;
     if (stats === undefined || !(isReplaced || visible.hidesOtherType || stats.expired > 0)) return [];
-    const namesWith = (isIncrement: boolean): Buffer[] =>
-      written.filter(({ origin }) => (origin === 'sum') === isIncrement).map(({ name }) => name);
+    const idsWith = (isIncrement: boolean): Map<string, Buffer> =>
+      new Map(
+        written.filter(({ origin }) => (origin === 'sum') === isIncrement).map(({ name }) => [idOfName(name), name]),
+      );
+    const overwritten = idsWith(false);
+    const mayHaveOthers = visible.hidesOtherType || (isReplaced && visible.type === undefined);
+    const others = mayHaveOthers
+      ? records
+          .unexpiredOf(key, cutoffMs, type => type !== visible.type)
+          .take(MAX_FIELDS)
+          .toArray()
+      : [];
+    for (const field of others)
+      if (!isDue(field, nowMs)) this.#conflicts.add(fieldKeyOf(key, field.name), field.dot, Buffer.from(field.value));
+    if (isReplaced && isOverwrite) return this.#deleter.changesOf(state, name => overwritten.has(idOfName(name)));
     const toDelete = new Map<string, Buffer>();
-    const hasTooManyExpired = stats.expired > MAX_FIELDS && stats.expiredBeforeMs === stats.cutoffMs;
-    for (const field of isReplaced || visible.hidesOtherType || hasTooManyExpired ? records.fieldsOf(key) : []) {
-      const hasExpired = records.hasExpired(field, visible.cutoffMs);
-      const isOfOtherType = !hasExpired && !records.isVisible(field, visible);
-      const fieldKey = fieldKeyOf(key, field.name);
-      if (isOfOtherType && !isDue(field, nowMs)) this.#conflicts.add(fieldKey, field.dot, Buffer.from(field.value));
-      const mustDelete = hasExpired ? isOverwrite || hasTooManyExpired : isReplaced || isOfOtherType;
-      if (mustDelete) toDelete.set(idOfName(field.name), fieldKey);
-    }
-    for (const name of namesWith(false)) toDelete.delete(idOfName(name));
-    for (const name of namesWith(true)) {
-      const field = records.liveField(key, name);
-      if (field !== undefined && records.hasExpired(field, visible.cutoffMs))
-        toDelete.set(idOfName(name), fieldKeyOf(key, name));
-    }
-    return [...toDelete.values()].map(deletionOf);
+    const add = (fields: Iterable<LiveField>): void => {
+      for (const { name } of fields) if (!overwritten.has(idOfName(name))) toDelete.set(idOfName(name), name);
+    };
+    add(isReplaced ? records.unexpiredOf(key, cutoffMs) : others);
+    if (stats.expired > MAX_FIELDS && stats.cutoffMs > 0 && cutoffMs === stats.cutoffMs)
+      add(records.expiredOf(key, cutoffMs).take(2 * written.length));
+    const incremented = [...idsWith(true).values()].flatMap(name => records.liveField(key, name) ?? []);
+    add(incremented.filter(field => records.hasExpired(field, cutoffMs)));
+    return Array.from(toDelete.values(), name => deletionOf(fieldKeyOf(key, name)));
   }
 
   /** An already deleted field is deleted again: too few replicas may have acknowledged the first deletion. */
@@ -138,12 +166,12 @@ export class CollectionChanges {
       ...expiry,
     ];
   }
-}
 
-/** @param size the number of the collection's fields after the command. */
-function exceededLimit({ key, visible }: KeyState, written: readonly FieldEdit[], size: number): string | undefined {
-  if (key.length > MAX_COLLECTION_KEY_BYTES) return KEY_IS_TOO_LONG;
-  if (written.some(({ name }) => name.length - 1 > MAX_FIELD_BYTES)) return FIELD_IS_TOO_LONG;
-  // A merge never rejects fields, so a collection may already exceed the limit.
-  return size > Math.max(MAX_FIELDS, visible.size) ? TOO_MANY_FIELDS : undefined;
+  /** @param size the number of the collection's fields after the command. */
+  #exceededLimit({ key, visible }: KeyState, written: readonly FieldEdit[], size: number): string | undefined {
+    if (key.length > MAX_COLLECTION_KEY_BYTES) return KEY_IS_TOO_LONG;
+    if (written.some(({ name }) => name.length - 1 > MAX_FIELD_BYTES)) return FIELD_IS_TOO_LONG;
+    // A merge never rejects fields, so a collection may already exceed the limit.
+    return size > Math.max(MAX_FIELDS, visible.size) && !this.#allowsLarge() ? TOO_MANY_FIELDS : undefined;
+  }
 }

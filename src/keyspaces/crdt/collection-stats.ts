@@ -1,16 +1,16 @@
-import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import { type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Digest } from '../../storage/merkle/contribution.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { CRDT_TYPES } from '../../storage/records/value-type.ts';
 import { type KeyExpiry, type Lifetime, resolveLifetimes } from './expiry-crdt.ts';
-import { typeOfName } from './field-names.ts';
+import type { Write } from './write-order.ts';
 
 /** What a live record contributes to a collection's stats. */
-export interface LiveRecord {
+export interface LiveRecord extends Write {
   readonly digest: Digest;
   readonly bytes: number;
-  /** The physical time of its timestamp. */
-  readonly writeMs: number;
+  /** Whether a deletion register covers it. */
+  readonly isDeleted: boolean;
 }
 
 export const STATS_BYTES = 88;
@@ -41,12 +41,18 @@ export class CollectionStats implements KeyExpiry {
   hasLifetimes = 0;
   /** 1 once this node has detected that `atMs` has passed. */
   hasPassed = 0;
+  /** 1 while the key also has a string, even an expired one (`FieldRecords.stringCutoffOf`). */
+  hasString = 0;
+  /** 1 while the key has a live deletion register. */
+  hasDeletions = 0;
+  /** 1 once the names are indexed in `write-order.ts`. */
+  isOrdered = 0;
   bytes = 0;
   /** The highest timestamp in any of the records. */
   newest: Stamp = 0;
   /** No live field was written after this time. */
   lastWriteMs = 0;
-  /** The number of live fields written before `expiredBeforeMs`. */
+  /** The number of live fields written before `expiredBeforeMs`, or covered by a deletion register. */
   expired = 0;
   /** The `cutoffMs` for which `expired` was last counted (`FieldRecords.visibleOf`). */
   expiredBeforeMs = 0;
@@ -76,6 +82,9 @@ export class CollectionStats implements KeyExpiry {
     stats.hasLifetimes = (WORDS[7]! >> 2) & 1;
     stats.hasPassed = (WORDS[7]! >> 3) & 1;
     stats.isMap = (WORDS[7]! >> 4) & 1;
+    stats.hasString = (WORDS[7]! >> 5) & 1;
+    stats.hasDeletions = (WORDS[7]! >> 6) & 1;
+    stats.isOrdered = (WORDS[7]! >> 7) & 1;
     stats.bytes = DOUBLES[0]!;
     stats.newest = DOUBLES[1]!;
     stats.lastWriteMs = DOUBLES[2]!;
@@ -102,6 +111,7 @@ export class CollectionStats implements KeyExpiry {
     WORDS[5] = this.digestHigh;
     WORDS[6] = this.expired;
     WORDS[7] = this.expiries | (this.hasLifetimes << 2) | (this.hasPassed << 3) | (this.isMap << 4);
+    WORDS[7] |= (this.hasString << 5) | (this.hasDeletions << 6) | (this.isOrdered << 7);
     DOUBLES[0] = this.bytes;
     DOUBLES[1] = this.newest;
     DOUBLES[2] = this.lastWriteMs;
@@ -116,17 +126,37 @@ export class CollectionStats implements KeyExpiry {
     return this.hash + this.set + this.zset;
   }
 
+  get hasLiveRecords(): boolean {
+    return this.fields + this.expiries + this.hasDeletions > 0;
+  }
+
+  /** Whether the key has a register besides its first expiry. Other replicas cannot guess the name. */
+  get hasOtherRegisters(): boolean {
+    return this.hasLifetimes + this.hasDeletions > 0;
+  }
+
   /** The digest of the live records. Replicas with equal digests show the same contents. */
   get digest(): Digest {
     return [this.digestLow, this.digestHigh];
   }
 
+  /** The cutoff of the last expiry that this node has detected. */
+  get detectedCutoffMs(): number {
+    return this.hasPassed ? this.atMs : this.cutoffMs;
+  }
+
   /** Whether the key counts for `DBSIZE`. Like a string, it counts until this node detects its expiry. */
   get isCounted(): boolean {
-    const cutoffMs = this.hasPassed ? this.atMs : this.cutoffMs;
+    if (this.hasHiddenFields && this.expired === this.fields) return false;
+    const cutoffMs = this.detectedCutoffMs;
     return cutoffMs === this.expiredBeforeMs
       ? this.fields > this.expired
       : this.fields > 0 && this.lastWriteMs >= cutoffMs;
+  }
+
+  /** Whether a string may be what hides some of the fields. Its record must then stay until they are swept. */
+  get hasHiddenFields(): boolean {
+    return this.hasString === 1 && this.expired > 0;
   }
 
   /** Estimated bytes of the expired fields. */
@@ -143,23 +173,27 @@ export class CollectionStats implements KeyExpiry {
     return this.expiries > 0 && (this.atMs === NEVER || this.hasPassed === 1);
   }
 
-  /** Whether the sweeper has something to delete: a spent expiry, or registers and fields from before the key was recreated. */
+  /**
+   * Whether the sweeper has something to delete: a spent expiry, registers and fields from before the key was recreated,
+   * fields that have lost against a string, or a deletion register.
+   */
   get needsSweep(): boolean {
-    return this.hasStaleExpiry || this.expiries > 1 || (this.cutoffMs > 0 && this.expired > 0);
+    if (this.hasDeletions) return true;
+    return this.hasStaleExpiry || this.expiries > 1 || (this.cutoffMs > 0 && this.expired > 0) || this.hasHiddenFields;
   }
 
   get isOfOneType(): boolean {
     return CRDT_TYPES.some(type => this[type] === this.fields);
   }
 
-  add(name: Uint8Array, record: LiveRecord): void {
-    if (typeOfName(name) !== undefined)
-      this.lastWriteMs = this.fields === 0 ? record.writeMs : Math.max(this.lastWriteMs, record.writeMs);
-    this.#count(name, record, 1);
+  add(record: LiveRecord): void {
+    if (record.type !== undefined)
+      this.lastWriteMs = Math.max(this.fields === 0 ? 0 : this.lastWriteMs, wallMsOf(record.stamp));
+    this.#count(record, 1);
   }
 
-  remove(name: Uint8Array, record: LiveRecord): void {
-    this.#count(name, record, -1);
+  remove(record: LiveRecord): void {
+    this.#count(record, -1);
   }
 
   /** @param lifetimes the live expiry registers. */
@@ -173,10 +207,9 @@ export class CollectionStats implements KeyExpiry {
     this.unsweptCutoffMs = Math.min(this.unsweptCutoffMs || cutoffMs, cutoffMs);
   }
 
-  #count(name: Uint8Array, { digest, bytes, writeMs }: LiveRecord, change: 1 | -1): void {
-    const type = typeOfName(name);
+  #count({ type, stamp, isDeleted, digest, bytes }: LiveRecord, change: 1 | -1): void {
     if (type !== undefined) this[type] += change;
-    if (type !== undefined && writeMs < this.expiredBeforeMs) this.expired += change;
+    if (type !== undefined && (isDeleted || wallMsOf(stamp) < this.expiredBeforeMs)) this.expired += change;
     this.bytes += change * bytes;
     this.digestLow = (this.digestLow ^ digest[0]) >>> 0;
     this.digestHigh = (this.digestHigh ^ digest[1]) >>> 0;

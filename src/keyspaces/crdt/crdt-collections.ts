@@ -4,25 +4,28 @@ import { fieldKeyOf } from '../../lib/field-key.ts';
 import { asBuffer } from '../../lib/own-bytes.ts';
 import { SeededRandom } from '../../lib/seeded-random.ts';
 import { WorkingMemory } from '../../lib/working-memory.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
 import type { Digest } from '../../storage/merkle/contribution.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
-import { isCommutative, type Mutation } from '../../storage/operations/mutation.ts';
+import type { Mutation } from '../../storage/operations/mutation.ts';
 import type { LiveValue } from '../../storage/operations/outcome.ts';
 import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
 import type { ConflictJournal } from '../../storage/records/conflict-journal.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { type CachedField, type CacheHost, CollectionCache } from './collection-cache.ts';
 import { CollectionChanges } from './collection-changes.ts';
+import { CollectionDeleter, type WriterHost } from './collection-deleter.ts';
+import { CollectionLoads } from './collection-loads.ts';
 import { cutoffOf, obsoleteLifetimes, pendingExpiryOf, resolveLifetimes } from './expiry-crdt.ts';
 import { ALREADY_DUE } from './field-index.ts';
 import { FieldIndexer, type FieldListener } from './field-indexer.ts';
-import { FieldRecords, type KeyState } from './field-records.ts';
-import { MAX_FIELDS, TOO_MANY_FIELDS, tooLittleMemory } from './limits.ts';
+import { FieldRecords, type KeyState, type LiveField } from './field-records.ts';
+import { fieldsMs, MAX_FIELDS, MAX_RECORDS_OF_TRANSACTION, TOO_MANY_RECORDS, tooLittleMemory } from './limits.ts';
 import { PagedDumps } from './paged-dumps.ts';
 import { deletionOf, expiryDeletionOf, type RecordChange } from './record-changes.ts';
 
 /** Up to three arguments per field (GEOADD), plus the command name, the key and options. */
-const MAX_ARGUMENTS = 3 * MAX_FIELDS + 8;
+const MAX_ARGUMENTS = 3 * MAX_RECORDS_OF_TRANSACTION + 8;
 
 /** An allowance for the heap that the deletion of a field takes until it is acknowledged. */
 const DELETION_BYTES = 1_024;
@@ -34,11 +37,14 @@ const LARGE_VALUE_BYTES = 8 << 10;
 /** The limit of fields that one sweep step deletes. */
 export const FIELDS_PER_SWEEP = 1_000;
 
+/** How long the sweeper leaves deleted fields to their deleter, in addition to the time that their number takes. */
+const DELETER_MS = 10_000;
+
 /** One step in the garbage collection of an expired collection. */
 export interface SweepStep {
   readonly changes: readonly RecordChange[];
-  /** `some` or `all` of the expired fields, or `expiry` registers. */
-  readonly deletes: 'some' | 'all' | 'expiry';
+  /** `some` or `all` of the expired fields, or `registers`. */
+  readonly deletes: 'some' | 'all' | 'registers';
 }
 
 const NOTHING_TO_SWEEP: SweepStep = { changes: [], deletes: 'all' };
@@ -59,12 +65,14 @@ export function collectionTime(wallMs: number, stamps: HybridClock): number {
  *
  * Each field is a record, so replication, repair and tombstone garbage collection treat fields like keys. A small
  * collection may keep these records in one (`storage/field-maps.ts`), which `FieldRecords` hides. This class
- * turns records into what commands see, and mutations into changes of records. A live string hides the fields of its
- * key, so callers look for one first.
+ * turns records into what commands see, and mutations into changes of records. A string wins against the fields of
+ * its key, so callers look for one first.
  */
 export class CrdtCollections implements FieldListener {
   readonly records: FieldRecords;
   readonly changes: CollectionChanges;
+  readonly deleter: CollectionDeleter;
+  readonly loads: CollectionLoads;
   readonly dumps: PagedDumps;
   readonly #store: RecordStore;
   readonly #host: CacheHost;
@@ -73,13 +81,20 @@ export class CrdtCollections implements FieldListener {
   constructor(
     store: RecordStore,
     conflicts: ConflictJournal,
-    host: CacheHost = { workingMemory: new WorkingMemory(), random: new SeededRandom(0) },
+    host: CacheHost = { workingMemory: new WorkingMemory(), random: new SeededRandom(0), later: action => action() },
+    writer?: WriterHost,
   ) {
     this.#host = host;
     this.#store = store;
-    this.records = new FieldRecords(store, key => this.uncache(key));
+    this.records = new FieldRecords(store, key => this.uncache(key), host.orderedFields);
     store.fieldObserver = new FieldIndexer(store, this.records, this);
-    this.changes = new CollectionChanges(this.records, conflicts);
+    this.deleter = new CollectionDeleter(this.records, writer);
+    this.changes = new CollectionChanges(this.records, conflicts, this.deleter, () => writer?.allowsLarge() === true);
+    this.loads = new CollectionLoads(
+      this.records,
+      () => this.cache,
+      action => host.later(action),
+    );
     this.dumps = new PagedDumps(store, this.records, host.workingMemory);
   }
 
@@ -112,15 +127,20 @@ export class CrdtCollections implements FieldListener {
     return this.records.hasRecordsOf(slot, key);
   }
 
-  /** The number of the key's live fields, including hidden ones: the records that a `DEL` writes. */
+  /** The number of the key's live fields, including hidden ones. */
   fieldCount(slot: number, key: Uint8Array): number {
     return this.has(slot, key) ? this.records.index!.statsOf(key)!.fields : 0;
+  }
+
+  /** The most records that a `DEL` of the key usually writes. */
+  deletionSize(slot: number, key: Uint8Array): number {
+    return Math.min(this.fieldCount(slot, key), MAX_FIELDS);
   }
 
   /** The digest of the key's live records; undefined if it has none. */
   digestOf(key: Uint8Array): Digest | undefined {
     const stats = this.records.index?.statsOf(key);
-    return stats === undefined || stats.fields + stats.expiries === 0 ? undefined : stats.digest;
+    return stats?.hasLiveRecords ? stats.digest : undefined;
   }
 
   stateOf(bytes: Uint8Array, nowMs: number): KeyState {
@@ -143,9 +163,9 @@ export class CrdtCollections implements FieldListener {
   /** Its first fields determine the encoding, so a large collection is not fully loaded. */
   #encodingOf(state: KeyState): string | undefined {
     const { cache, records } = this;
-    const { key, visible } = state;
+    const { key } = state;
     if (cache.has(state)) return cache.find(key)!.encoding;
-    const fields = records.someOf(key, MAX_COMPACT_FIELDS + 1, field => records.isVisible(field, visible));
+    const fields = records.visibleFieldsOf(state).take(MAX_COMPACT_FIELDS + 1);
     cache.drop(key);
     cache.put(
       key,
@@ -158,25 +178,30 @@ export class CrdtCollections implements FieldListener {
 
   /** @returns an error for a write with too many arguments, so that it need not run to find that out. */
   refusalOf({ command, args }: Call): string | undefined {
-    return command?.mayGrow && args.length > MAX_ARGUMENTS ? TOO_MANY_FIELDS : this.refusalOfDeletions(args.length);
+    return command?.mayGrow && args.length > MAX_ARGUMENTS ? TOO_MANY_RECORDS : this.refusalOfDeletions(args.length);
   }
 
   /** @returns an error if this many deletions in one command would exceed the working memory. */
   refusalOfDeletions(count: number): string | undefined {
     const { heapBytes } = this.#host.workingMemory.limits;
     const bytes = DELETION_BYTES * count;
-    return count > MAX_ARGUMENTS && bytes > heapBytes ? tooLittleMemory(bytes, heapBytes) : undefined;
+    return count > MAX_RECORDS_OF_TRANSACTION && bytes > heapBytes ? tooLittleMemory(bytes, heapBytes) : undefined;
   }
 
   /** Call before deleting all of the key's records, or if the changes of a command were not all applied. */
   uncache(key: Uint8Array): void {
     this.#cache?.drop(asBuffer(key));
+    this.loads.outdate(loading => loading.equals(key));
+  }
+
+  /** Whether the key has more fields, even hidden ones, than can be visited at once. */
+  isLarge(slot: number, key: Uint8Array): boolean {
+    return this.fieldCount(slot, key) > MAX_FIELDS;
   }
 
   /**
    * The changes for a mutation of the key itself whose condition holds. `EXPIRE` and `PERSIST` of a collection write
-   * its expiry; anything else deletes the fields that this node has. `SET NX` and `INCR` keep expired fields: if this
-   * node has missed an `EXPIRE`, the key exists, and the client did not ask to overwrite it.
+   * its expiry; anything else deletes the fields that this node has.
    *
    * @param before what clients see of the key at `nowMs`.
    */
@@ -187,22 +212,18 @@ export class CrdtCollections implements FieldListener {
     nowMs: number,
   ): readonly RecordChange[] {
     const state = this.stateOf(bytes, nowMs);
-    const { key, visible } = state;
+    const { key } = state;
     const isOfCollection = mutation.kind === 'expire' && before?.type !== undefined;
     if (isOfCollection && (mutation.atMs === NEVER || mutation.atMs > nowMs))
       return [this.changes.ofExpiry(state, mutation.atMs)];
     this.#cache?.drop(key);
-    const overwrites = !isCommutative(mutation) && !(mutation.kind === 'set' && mutation.condition === 'absent');
-    const fields = this.records
-      .fieldsOf(key)
-      .filter(each => overwrites || !this.records.hasExpired(each, visible.cutoffMs));
-    const deletions = fields.map(({ name }) => deletionOf(fieldKeyOf(key, name)));
+    const deletions = this.deleter.changesOf(state);
     return isOfCollection ? deletions : [{ key, mutation }, ...deletions];
   }
 
   /**
-   * The next step in the garbage collection of an expired key: first its expired fields, then obsolete expiry
-   * registers.
+   * The next step in the garbage collection of an expired key: first the fields that a deletion or a string has
+   * removed, then deletion registers, then its expired fields, then obsolete expiry registers.
    *
    * @param knownUpToMs see `causallyStableMs` of `obsoleteLifetimes`.
    */
@@ -210,21 +231,39 @@ export class CrdtCollections implements FieldListener {
     const { records } = this;
     const stats = records.index?.statsOf(key);
     if (!stats?.needsSweep) return NOTHING_TO_SWEEP;
+    const deletions = records.deletionsOf(key);
+    if (stats.hasHiddenFields || deletions !== undefined) {
+      const removed = sweepOf(key, records.expiredOf(key, Math.min(records.stringCutoffOf(key), knownUpToMs)));
+      if (removed.changes.length > 0) return removed;
+    }
+    if (deletions !== undefined && wallMsOf(deletions.newestStamp) <= knownUpToMs)
+      return { changes: deletions.names.map(name => deletionOf(fieldKeyOf(key, name))), deletes: 'registers' };
     const lifetimes = records.lifetimesOf(key);
     const known = lifetimes.filter(({ sinceMs }) => sinceMs <= knownUpToMs);
     const latestCutoffMs =
       known.length === 0 ? Number.POSITIVE_INFINITY : cutoffOf(resolveLifetimes(known), knownUpToMs);
     const cutoffMs = latestCutoffMs <= knownUpToMs ? latestCutoffMs : stats.unsweptCutoffMs;
     if (cutoffMs > knownUpToMs) return NOTHING_TO_SWEEP;
-    const limit = stats.expiredBeforeMs >= cutoffMs ? Math.min(FIELDS_PER_SWEEP, stats.expired) : FIELDS_PER_SWEEP;
-    const expired = cutoffMs === 0 ? [] : [...records.someOf(key, limit, field => records.hasExpired(field, cutoffMs))];
-    const deletes = expired.length === FIELDS_PER_SWEEP ? 'some' : 'all';
-    if (deletes === 'all') stats.unsweptCutoffMs = stats.cutoffMs;
+    const isClean = cutoffMs === 0 || (stats.expiredBeforeMs >= cutoffMs && stats.expired === 0);
+    const expired = isClean ? NOTHING_TO_SWEEP : sweepOf(key, records.expiredOf(key, cutoffMs));
+    if (expired.deletes === 'all') stats.unsweptCutoffMs = stats.cutoffMs;
     records.index!.put(key, stats);
-    if (expired.length > 0) return { changes: expired.map(({ name }) => deletionOf(fieldKeyOf(key, name))), deletes };
+    if (expired.changes.length > 0) return expired;
     const obsolete = latestCutoffMs === cutoffMs ? obsoleteLifetimes(lifetimes, knownUpToMs, stats.fields > 0) : [];
     if (obsolete.length === 0) return NOTHING_TO_SWEEP;
-    return { changes: obsolete.map(each => expiryDeletionOf(key, each)), deletes: 'expiry' };
+    return { changes: obsolete.map(each => expiryDeletionOf(key, each)), deletes: 'registers' };
+  }
+
+  /** Whether the node that has deleted the key may still be writing tombstones. Only it knows what it has observed. */
+  awaitsDeleter(key: Buffer, nowMs: number): boolean {
+    const deletions = this.records.deletionsOf(key);
+    if (deletions === undefined || this.records.expiredOf(key, 0).next().done) return false;
+    return nowMs < wallMsOf(deletions.newestStamp) + DELETER_MS + fieldsMs(this.records.index!.statsOf(key)!.expired);
+  }
+
+  /** Whether this is the record of a string that must stay, even as a tombstone, or fields would return. */
+  hidesFields(slot: number, recordKey: Uint8Array): boolean {
+    return this.has(slot, recordKey) && this.records.index!.statsOf(recordKey)!.hasHiddenFields;
   }
 
   /** Schedules the key's next step at once, after a step that deleted only `some` fields. */
@@ -247,11 +286,23 @@ export class CrdtCollections implements FieldListener {
 
   fieldsChanged(key: Buffer, fields: readonly CachedField[]): void {
     this.#cache?.update(key, fields);
+    this.loads.fieldsChanged(key, fields);
+    this.dumps.changed(key, fields);
   }
 
   fieldsDropped(slot?: number): void {
     this.dumps.drop(slot);
+    if (slot !== undefined && this.#cache?.hasLarge) {
+      this.loads.outdate(key => slotOf(key) === slot);
+      return this.#cache.dropSlot(slot);
+    }
+    this.loads.outdate(() => true);
     this.#cache?.dispose();
     this.#cache = undefined;
   }
+}
+
+function sweepOf(key: Buffer, fields: IteratorObject<LiveField>): SweepStep {
+  const changes = Array.from(fields.take(FIELDS_PER_SWEEP), ({ name }) => deletionOf(fieldKeyOf(key, name)));
+  return { changes, deletes: changes.length === FIELDS_PER_SWEEP ? 'some' : 'all' };
 }

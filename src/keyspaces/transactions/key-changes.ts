@@ -4,7 +4,8 @@ import type { Mutation } from '../../storage/operations/mutation.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { idOfName } from '../crdt/field-names.ts';
 import { NOTHING_VISIBLE } from '../crdt/field-records.ts';
-import { MAX_COLLECTION_KEY_BYTES } from '../crdt/limits.ts';
+import { MAX_COLLECTION_KEY_BYTES, MAX_RECORDS_OF_TRANSACTION, TOO_MANY_RECORDS } from '../crdt/limits.ts';
+import { observedDeletions } from '../crdt/observed-fields.ts';
 import { deletionOf, type RecordChange } from '../crdt/record-changes.ts';
 import type { AccessedKey } from './accessed-key.ts';
 import type { Rules } from './effect.ts';
@@ -21,6 +22,15 @@ export function changesOfKey(accessed: AccessedKey, lastStamp: Stamp, rules: Rul
   const all = rules.deletesMissingFields ? withMissingFields(accessed, changes) : changes;
   if (!rules.repeatsDeletions || !accessed.history.isDeleted) return all;
   return [...accessed.collections.records.deletedOf(accessed.state.key).map(deletionOf), ...all];
+}
+
+/** Like `changesOfKey`, for an `HDEL`, `SREM` or `ZREM` that removes only the versions in `observed`. */
+export function observedChangesOfKey(
+  { collections, state, edits }: AccessedKey,
+  observed: Buffer,
+): readonly RecordChange[] {
+  const names = edits.fields.values().map(({ name }) => name);
+  return observedDeletions(collections.records, state.key, names, observed);
 }
 
 function differenceOf(
@@ -44,18 +54,24 @@ function differenceOf(
   const isOverwrite = isReplaced && accessed.mayBeOverwritten;
   const leavesTombstone = history.isDeleted && deletesMissingKeys;
   if (found === undefined && (before === undefined ? leavesTombstone : isOverwrite)) return ofKey([{ kind: 'delete' }]);
+  if (isReplaced && accessed.size > MAX_RECORDS_OF_TRANSACTION) return TOO_MANY_RECORDS;
   const isNew = isReplaced || before === undefined;
+  // A string that a fast clock has expired would hide the new fields. Without the string, its hidden ones would return.
+  const isUnderString =
+    before === 'string' ||
+    (before === undefined && found !== undefined && collections.records.stringCutoffOf(key) > nowMs);
+  const deletesString = isUnderString || leavesTombstone;
+  const deletesHidden = deletesString && state.stats?.hasHiddenFields === true;
   const edited = {
-    isReplaced,
+    isReplaced: isReplaced || deletesHidden,
     edits: collections.cache.editsOf(edits),
     size: accessed.size,
-    isOverwrite,
+    isOverwrite: isOverwrite || deletesHidden,
     expiryAtMs: isNew || found?.expiryAtMs !== accessed.expiryAtMs ? found?.expiryAtMs : undefined,
   };
   const base = before === 'string' ? { ...state, visible: { ...NOTHING_VISIBLE, cutoffMs: visible.cutoffMs } } : state;
   const changes = collections.changes.of(base, edited, lastStamp);
-  if ((before === 'string' || leavesTombstone) && typeof changes !== 'string')
-    changes.push({ key, mutation: { kind: 'delete' } });
+  if (deletesString && typeof changes !== 'string') changes.push({ key, mutation: { kind: 'delete' } });
   return changes;
 }
 

@@ -27,11 +27,15 @@ import { typeOfName } from '../crdt/field-names.ts';
 import { KeyEdits } from '../crdt/key-edits.ts';
 import {
   MAX_ELEMENTS_OF_COMMAND,
+  MAX_FIELDS,
   MAX_KEYS_OF_TRANSACTION,
+  MAX_RECORDS_OF_TRANSACTION,
   TOO_MANY_ELEMENTS,
+  TOO_MANY_RECORDS,
   tooLittleMemory,
 } from '../crdt/limits.ts';
 import { changesOnlyFields, isSizeQuery, namesDeletedBy, namesIn } from '../crdt/named-fields.ts';
+import { observedFieldsOf, VERSIONS } from '../crdt/observed-fields.ts';
 import type { TransactionHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import type { AccessedKey } from './accessed-key.ts';
@@ -61,6 +65,8 @@ export interface Run {
   error: string | undefined;
   /** The length of its reply, or an estimate, if it was aborted for that. */
   refusedReplyBytes: number | undefined;
+  /** Set if that is because it needs this large collection in the cache. */
+  awaited: AccessedKey | undefined;
 }
 
 /** The run in progress. */
@@ -166,6 +172,7 @@ export class TransactionRunner implements ChangeListener {
       misses: 0,
       error: undefined,
       refusedReplyBytes: undefined,
+      awaited: undefined,
       laterKeys: undefined,
       declared: keys[0],
       load,
@@ -247,7 +254,12 @@ export class TransactionRunner implements ChangeListener {
     const { executor, dataset } = this.cache;
     const workingLimits = this.#host.workingMemory.limits;
     const time = { ms: Math.floor(wallMs), offsetMs: 0 };
-    dataset.shared.enter({ time, logVersion: NEWEST_VERSION, limitBytes: MAX_STORED_BYTES, workingLimits });
+    dataset.shared.enter({
+      time,
+      logVersion: NEWEST_VERSION,
+      limitBytes: dataset.bytes + MAX_STORED_BYTES,
+      workingLimits,
+    });
     dataset.shared.defaultTtlMs = this.#policy.ttlMs ?? 0;
     executor.memory.begin(workingLimits);
     executor.keys.beginRequest(true, this.#host.keyspaceEvents.hasCommandEvents ? this.#events : undefined);
@@ -269,6 +281,8 @@ export class TransactionRunner implements ChangeListener {
   #runToEnd(args: readonly Buffer[]): void {
     const { executor, dataset, reply } = this.cache;
     const command = knownCommand(args);
+    const dumped = command?.name === 'dump' && args[2]?.equals(VERSIONS) ? this.#accessed(args[1]!) : undefined;
+    if (dumped !== undefined) return reply.bulk(observedFieldsOf(dumped.collections.records, dumped.state));
     if (!command?.acceptsArgumentCount(args.length)) return reply.error('ERR this node does not know the command');
     const error = this.#prepare(command, args);
     if (error !== undefined) return reply.error(error);
@@ -382,6 +396,10 @@ export class TransactionRunner implements ChangeListener {
       const names = needsFields ? namesIn(call, type) : [];
       const bytes = accessed.bytesToLoad(names);
       if (this.#exceedsLimits(bytes)) return;
+      if (names === undefined && accessed.state.visible.size > MAX_FIELDS) {
+        run.awaited = accessed;
+        return void this.#abort(tooLittleMemory(undefined, this.#host.workingMemory.limits.totalBytes));
+      }
       if (run.keys.length === 1) this.cache.makeRoom(bytes);
       const { dataset } = this.cache;
       const before = dataset.bytes;
@@ -427,7 +445,12 @@ export class TransactionRunner implements ChangeListener {
   }
 
   elementChanged(change: ElementChange): void {
-    this.#editsOf(change.key)?.add(change);
+    const edits = this.#editsOf(change.key);
+    if (edits === undefined) return;
+    if (edits.fields.size > MAX_RECORDS_OF_TRANSACTION && !this.#isCopy(change.key)) this.#abort(TOO_MANY_RECORDS);
+    // Edits that are not recorded cannot be undone.
+    if (this.#run!.error === undefined) edits.add(change);
+    else edits.isReplaced = true;
   }
 
   /** The two methods above hear of what the commands on collections change. This notices everything else. */

@@ -11,6 +11,7 @@ import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import type { CensusQuery } from '../../commands/pubsub/census.ts';
 import { LEADERLESS_BYTE_COPIES } from '../../lib/copy-factors.ts';
 import { sha1Hex } from '../../lib/sha.ts';
+import { keyName } from '../../protocol/redis/key-limits.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { memoryErrorOf } from '../../protocol/resp/request-cost.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
@@ -31,7 +32,7 @@ import { censusQueryOfScripts } from '../census-query.ts';
 import type { StringsAndCollections } from '../crdt/all-keys.ts';
 import { collectionTime } from '../crdt/crdt-collections.ts';
 import { pendingExpiryOf } from '../crdt/expiry-crdt.ts';
-import { MAX_RECORDS_OF_TRANSACTION } from '../crdt/limits.ts';
+import { fieldsMs, MAX_RECORDS_OF_TRANSACTION, TOO_MANY_RECORDS } from '../crdt/limits.ts';
 import { isPagedDump } from '../crdt/paged-dumps.ts';
 import { bytesAddedBy, deletionOf, type RecordChange } from '../crdt/record-changes.ts';
 import type { TransactionHost } from '../engine-host.ts';
@@ -39,13 +40,16 @@ import { withDefaultExpiry } from '../eviction/default-ttl.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { AccessedKey } from './accessed-key.ts';
 import { type Effect, plainEffect, type Rules } from './effect.ts';
-import { changesOfKey } from './key-changes.ts';
-import { TOO_LARGE_TO_BE_ATOMIC, TOO_MANY_RECORDS } from './limit-errors.ts';
+import { changesOfKey, observedChangesOfKey } from './key-changes.ts';
+import { TOO_LARGE_TO_BE_ATOMIC } from './limit-errors.ts';
 import { Pacer } from './pacer.ts';
 import { Publisher } from './publisher.ts';
 import { type Run, TransactionRunner } from './transaction-runner.ts';
 
 type Replica = StringsAndCollections & { readonly policy: KeyspacePolicy };
+
+/** A transaction fails if its large collections keep displacing each other from the cache. */
+const MAX_RELOADS = 3;
 
 /** If one of these exceeds a limit, its client's node runs it key by key. */
 const RUN_KEY_BY_KEY: ReadonlySet<string | undefined> = new Set(['mset', 'del', 'unlink']);
@@ -61,6 +65,8 @@ export class Transactions {
   readonly #publisher: Publisher;
   readonly #self: ActorIndex;
   readonly #string = new StoredValue();
+  /** The keys that a transaction has waited for, by `keyName`, as often as it has. */
+  readonly #awaited = new WeakMap<Transaction['commands'], string[]>();
   #runner: TransactionRunner | undefined;
 
   constructor(replica: Replica, host: TransactionHost) {
@@ -114,12 +120,12 @@ export class Transactions {
    * Runs a call that only reads, while there are no keyspace events. The caller counts it as a hit if it uses the
    * outcome.
    *
-   * @returns undefined if the key does not exist.
+   * @returns undefined if the key does not exist, or must be loaded first.
    */
   read(transaction: SlotTransaction, maxReplyBytes?: number): Outcome | undefined {
     const run = this.#run(transaction, this.#host.clock.wallMs(), maxReplyBytes);
     this.#release(run, false);
-    return run.hits === 0 ? undefined : outcomeOf(run, transaction.key);
+    return run.hits === 0 || run.awaited ? undefined : outcomeOf(run, transaction.key);
   }
 
   /** Runs a transaction on this replica's records, without changing them. */
@@ -137,6 +143,7 @@ export class Transactions {
     const { stamps } = this.#host;
     const lastStamp = Math.max(stamps.last, stampAt(collectionTime(wallMs, stamps)) - 1);
     const run = this.#run(transaction, wallMs, transaction.maxReplyBytes);
+    if (run.awaited !== undefined) return this.#effectOfLoad(transaction, run, run.awaited);
     this.#host.countReads(run.hits, run.misses);
     const changes = this.#changesOf(transaction, run, lastStamp, rules);
     const effect = this.#effectOf(transaction, run, changes);
@@ -145,6 +152,20 @@ export class Transactions {
     if (expiryMs === undefined) return effect;
     effect.discard();
     return this.#transact(transaction, rules, expiryMs);
+  }
+
+  #effectOfLoad({ commands }: SlotTransaction, run: Run, { state }: AccessedKey): Effect {
+    this.#release(run, false);
+    const effect = plainEffect({ status: 'refused', error: run.error! });
+    const awaited = this.#awaited.getOrInsert(commands, []);
+    if (awaited.push(keyName(state.key)) > new Set(awaited).size + MAX_RELOADS) return effect;
+    const awaitLoad: Effect['awaitLoad'] = (sink, retry) => {
+      sink.extendDeadline?.(fieldsMs(state.stats!.records));
+      this.#replica.collections.loads.load(state, error =>
+        error === undefined ? retry() : sink.complete({ status: 'refused', error }),
+      );
+    };
+    return { ...effect, awaitLoad };
   }
 
   /** A handler on the client's node has reduced the command to a mutation of one key, which needs no copy of it. */
@@ -166,9 +187,9 @@ export class Transactions {
       return plainEffect(outcome, [{ key, mutation }]);
     if (!applied && !(isDeletion && rules.deletesMissingKeys)) return plainEffect(outcome);
     const repeats = hasFields && isDeletion && rules.repeatsDeletions;
-    const error = repeats
-      ? collections.refusalOfDeletions(collections.records.index!.statsOf(key)!.records)
-      : undefined;
+    const stats = repeats ? collections.records.index!.statsOf(key)! : undefined;
+    const error =
+      stats && collections.refusalOfDeletions(stats.records - stats.fields + collections.deletionSize(slot, key));
     if (error !== undefined) return plainEffect({ status: 'refused', error });
     const resolved = asOf(resolveExpiry(mutation, before), wallMs);
     let changes = hasFields ? collections.changesFor(key, resolved, before, nowMs) : [{ key, mutation: resolved }];
@@ -223,18 +244,29 @@ export class Transactions {
   }
 
   /** Releases the run's keys. If the changes exceed a limit, it sets the run's error and returns none. */
-  #changesOf({ slot, call }: SlotTransaction, run: Run, lastStamp: Stamp, rules: Rules): readonly RecordChange[] {
+  #changesOf(
+    { slot, call, observed }: SlotTransaction,
+    run: Run,
+    lastStamp: Stamp,
+    rules: Rules,
+  ): readonly RecordChange[] {
     const changes: RecordChange[] = [];
     let bytes = 0;
     for (const key of run.keys) {
       if (!key.mayHaveChanged || run.error !== undefined) continue;
-      const ofKey = changesOfKey(key, lastStamp + changes.length, rules);
+      const ofKey = observed
+        ? observedChangesOfKey(key, observed)
+        : changesOfKey(key, lastStamp + changes.length, rules);
       if (typeof ofKey === 'string') run.error = ofKey;
       else
         for (const change of ofKey) {
           if (this.#lacksTotal(slot, change)) run.error = TOO_MANY_COUNTER_ACTORS.error;
           // Like a `SET`, a single command may be timestamped again to supersede what it has not read.
-          const mutation = { ...change.mutation, madeAtMs: key.state.nowMs, isFinal: call === undefined };
+          const mutation = {
+            ...change.mutation,
+            madeAtMs: key.state.nowMs,
+            isFinal: call === undefined || change.mutation.isFinal === true,
+          };
           changes.push({ key: change.key, mutation });
           bytes += change.key.length + ('value' in mutation ? mutation.value.length : 0);
         }
@@ -244,7 +276,7 @@ export class Transactions {
     // The changes of a transaction travel as one message, and those of a single command one by one.
     if (rules.hasPeers && call === undefined)
       run.error ??= memoryErrorOf(bytes, 0, this.#host.workingMemory.limits, LEADERLESS_BYTE_COPIES);
-    this.#release(run, run.error === undefined);
+    this.#release(run, run.error === undefined && observed === undefined);
     return run.error === undefined ? changes : [];
   }
 
@@ -262,8 +294,7 @@ export class Transactions {
       outcome: outcomeOf(run, key),
       changes,
       discard: () => {
-        for (const { mayHaveChanged, state } of run.keys)
-          if (mayHaveChanged) this.#replica.collections.uncache(state.key);
+        for (const accessed of run.keys) accessed.undo();
         cancel?.();
       },
       publishingTo: sink => {

@@ -365,6 +365,10 @@ export class PackedRecords {
     return this.lifetimesOf(ref)?.earlyEndMs || this.expiryAtMs(ref);
   }
 
+  hasCounter(ref: RecordRef): boolean {
+    return this.#counterBlob(ref) !== NO_BLOCK;
+  }
+
   /** `Counter.mark`; 0 without a counter. */
   markOf(ref: RecordRef): number {
     const counter = this.#counterBlob(ref);

@@ -206,6 +206,12 @@ export function withExpiry(actors: Actors, held: StoredRecord, expiry: Expiry): 
   return { ...held, ...recordOf(actors, { ...state, expiry: ofBase, generations }) };
 }
 
+/** Returns a field's record after its deletion, whether or not it has a counter. */
+export function withDeletion(actors: Actors, held: StoredRecord, dot: Dot): StoredRecord {
+  const expiry = { dot, atMs: DELETED };
+  return held.counter === undefined ? { ...held, value: undefined, expiry } : withExpiry(actors, held, expiry);
+}
+
 function lacksTtl({ sketch, lifetime }: Generation): boolean {
   return sketch === undefined && endOf(lifetime) === Number.POSITIVE_INFINITY;
 }

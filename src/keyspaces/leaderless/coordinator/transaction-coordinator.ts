@@ -19,6 +19,7 @@ import { NEVER } from '../../../storage/records/record.ts';
 import { collectionTime } from '../../crdt/crdt-collections.ts';
 import { fieldsMs, forwardedFieldsMs, MAX_KEYS_OF_TRANSACTION } from '../../crdt/limits.ts';
 import { namesFields } from '../../crdt/named-fields.ts';
+import { isPagedDump } from '../../crdt/paged-dumps.ts';
 import { bytesAddedBy, type RecordChange } from '../../crdt/record-changes.ts';
 import type { Effect, Rules } from '../../transactions/effect.ts';
 import { overwrittenKeysOf } from '../../transactions/overwritten-keys.ts';
@@ -108,8 +109,12 @@ export class TransactionCoordinator {
     if (operation.kind === 'write') return this.#readMutated(keyspace, operation, sink, done);
     if (operation.call === undefined) return this.#readAll(keyspace, operation, first, done);
     const { slot, key, readNeed: need, witnesses, call: fields, unconfirmedSinceMs } = operation;
-    if (operation.isWrite) this.#read(keyspace, { slot, key, need, witnesses, fields }, 'value', done);
-    else this.#parts.reads.readBatched(keyspace, { slot, key, need, witnesses, fields, unconfirmedSinceMs }, done);
+    if (operation.isWrite) return this.#read(keyspace, { slot, key, need, witnesses, fields }, 'value', done);
+    // The node that writes a large collection need not compare it (`recordDifferingFields`).
+    const prefersWriter =
+      keyspace.placement.needOf(need) > 1 && keyspace.collections.isLarge(slot, key) && !isPagedDump(fields);
+    if (prefersWriter && this.hasMoved(keyspace, { ...operation, needsFirstOwner: true }, sink)) return;
+    this.#parts.reads.readBatched(keyspace, { slot, key, need, witnesses, fields, unconfirmedSinceMs }, done);
   }
 
   /** Whether the write is a plain `SET` that need not read first. */
@@ -151,7 +156,7 @@ export class TransactionCoordinator {
     const witnesses = isPlain ? undefined : operation.witnesses;
     const fields = this.#keepsFields(operation) ? undefined : 'all';
     // The read is slow too if a replica lacks many of the fields.
-    if (fields === 'all') sink.extendDeadline?.(forwardedFieldsMs(keyspace.collections.fieldCount(slot, key)));
+    if (fields === 'all') sink.extendDeadline?.(forwardedFieldsMs(keyspace.collections.deletionSize(slot, key)));
     const purpose = mutation.kind === 'delete' ? 'removal' : 'value';
     this.#read(keyspace, { slot, key, need, witnesses, fields }, purpose, done);
   }
@@ -204,10 +209,10 @@ export class TransactionCoordinator {
   /** How many records it writes. Only running a command shows that, and the reads of a pipeline may complete at once. */
   #recordsOf({ keyspace: { collections }, operation }: Pending): number | 'unknown' {
     const { slot, key } = operation;
-    if (operation.kind === 'write') return this.#keepsFields(operation) ? 0 : collections.fieldCount(slot, key);
+    if (operation.kind === 'write') return this.#keepsFields(operation) ? 0 : collections.deletionSize(slot, key);
     if (!operation.isWrite || !this.#parts.bulk.isBusy) return 0;
     const keys = operation.call && namesFields(operation.call) ? [] : operation.keys;
-    const fields = keys.reduce((sum, each) => sum + collections.fieldCount(slot, each), 0);
+    const fields = keys.reduce((sum, each) => sum + collections.deletionSize(slot, each), 0);
     return Math.max(argumentCountOf(operation), fields) >= LARGE_WRITE_RECORDS ? 'unknown' : 0;
   }
 
@@ -218,6 +223,7 @@ export class TransactionCoordinator {
     const { clock } = this.#context;
     const fullSinceMs = this.#parts.window.isFull(keyspace, slot) ? clock.monotonicMs() : undefined;
     const effect = keyspace.transactions.run(operation, this.#rulesOf(pending));
+    if (effect.awaitLoad) return effect.awaitLoad(sink, () => this.#execute(pending));
     if (operation.kind === 'transaction' && this.#hasUnreadKeys({ ...pending, operation }, effect)) return;
     // A long run ends the term and starts over, so it could find the window full each time.
     const mayWait = fullSinceMs !== undefined && clock.monotonicMs() - fullSinceMs < STALL_MS / 2;
