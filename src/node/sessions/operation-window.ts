@@ -125,6 +125,11 @@ export class OperationWindow {
     if (this.#cost === 0) this.#host.budget.connections--;
   }
 
+  /** As in `SharedBudget`. */
+  hold(bytes: number): void {
+    this.#host.budget.hold(bytes, this.#client);
+  }
+
   startQueued(): void {
     if (this.#queued.isEmpty || this.#isStarting) return;
     this.#isStarting = true;

@@ -317,18 +317,29 @@ export class SessionKeys implements CrdtKeys {
   }
 
   /**
-   * Runs a command that takes several steps. Later commands on its slots wait until it calls `end`.
+   * Runs a command that takes several steps. Later commands on its slots wait until it calls `end`, and the replies of
+   * its steps count as held.
    *
    * @param isExclusive whether all later commands wait.
    */
   runSteps(slots: readonly number[], isExclusive: boolean, steps: (run: RunOperation, end: () => void) => void): void {
     const { keyed, sessionState } = this.#selected;
     let reportsProgress = false;
+    let heldBytes = 0;
     if (isExclusive) this.#isExclusive = true;
     for (const slot of slots) this.#inFlight.add(slot);
     steps(
-      (operation, complete) => this.#window.run(keyed!, operation, { complete }, sessionState),
+      (operation, done) => {
+        const complete = (outcome: Outcome): void => {
+          const bytes = outcome.status === 'replied' ? outcome.reply.length : 0;
+          heldBytes += bytes;
+          this.#window.hold(bytes);
+          done(outcome);
+        };
+        this.#window.run(keyed!, operation, { complete }, sessionState);
+      },
       () => {
+        this.#window.hold(-heldBytes);
         if (isExclusive) this.#isExclusive = false;
         for (const slot of slots) this.#inFlight.remove(slot);
         if (reportsProgress) this.#onProgress();

@@ -6,8 +6,8 @@ const NODE_BUDGET = 16 << 20;
 /** One connection gets at most this fraction of the budget. */
 const MIN_SHARES = 2;
 export const OPERATION_COST = 4 << 10;
-/** For the replies of repeated operations. They have a limit of their own, so that short ones cannot starve them. */
-const MAX_REPEATED_BYTES = NODE_BUDGET / 2;
+/** For the replies of repeated operations, and for held ones. It is separate, so that short ones cannot starve them. */
+const MAX_LONG_BYTES = NODE_BUDGET / 2;
 
 /** A connection that may have to wait until there is room for a long reply. */
 export interface Waiter {
@@ -25,49 +25,71 @@ export class SharedBudget {
   cost = 0;
   readonly admitted = new AdmittedValues();
   readonly #line = new Set<Waiter>();
-  #repeatedBytes = 0;
+  /** The bytes of the replies that unfinished commands have collected. The oldest comes first. */
+  readonly #holders = new Map<Waiter, number>();
+  #longBytes = 0;
 
   /** Whether a connection may add to its operations in flight, which have this cost. */
   admits(own: number): boolean {
     return own === 0 || (this.cost < NODE_BUDGET && own < NODE_BUDGET / Math.max(MIN_SHARES, this.connections));
   }
 
-  /** The longest reply that can be held from now on. 0 while others wait for room. */
+  /** The longest reply that can be held from now on. 0 while long replies must take turns. */
   get roomBytes(): number {
-    if (this.#line.size > 0) return 0;
+    if (this.#isContended) return 0;
     return this.cost === 0 ? ANY_LENGTH : Math.max(OPERATION_COST, NODE_BUDGET - this.cost);
   }
 
   /** The longest reply to an operation whose connection has no other in flight. Any number of those are admitted. */
   limitOfSoleReply(expectedBytes: number): number {
-    if (this.connections === 0) return ANY_LENGTH;
-    const share = Math.floor(NODE_BUDGET / (this.connections + 1));
-    return Math.max(share, this.cost < NODE_BUDGET ? expectedBytes : OPERATION_COST);
+    const others = this.connections + this.#line.size;
+    if (others === 0) return ANY_LENGTH;
+    const hasRoom = this.cost < NODE_BUDGET && !this.#isContended;
+    return Math.max(Math.floor(NODE_BUDGET / (others + 1)), hasRoom ? expectedBytes : OPERATION_COST);
+  }
+
+  get #isContended(): boolean {
+    return this.#longBytes >= MAX_LONG_BYTES;
   }
 
   /** Whether an operation with a reply of this length may be repeated now. If not, the connection is woken in its turn. */
   tryRepeat(bytes: number, waiter: Waiter): boolean {
     this.#line.add(waiter);
-    if (waiter.isCongested() || waiter !== this.#next()) return false;
+    if (!this.#mayGo(waiter) || waiter !== this.#next()) return false;
     this.#line.delete(waiter);
-    this.#repeatedBytes += bytes;
+    this.#longBytes += bytes;
     this.wakeNext();
     return true;
   }
 
   endRepeat(bytes: number, waiter: Waiter): void {
-    this.#repeatedBytes -= bytes;
+    this.#longBytes -= bytes;
     waiter.wake();
     this.wakeNext();
   }
 
-  /** Also for each tick: no event reports the end of a congestion. */
-  wakeNext(): void {
-    this.#next()?.wake();
+  /** Counts the replies that a command keeps until its last step. @param bytes negative when it has ended. */
+  hold(bytes: number, waiter: Waiter): void {
+    const held = (this.#holders.get(waiter) ?? 0) + bytes;
+    if (held === 0) this.#holders.delete(waiter);
+    else this.#holders.set(waiter, held);
+    this.#longBytes += bytes;
+    if (bytes < 0) this.wakeNext();
   }
 
+  /** Also for each tick: no event reports the end of a congestion. */
+  wakeNext(): void {
+    if (this.#line.size > 0) this.#next()?.wake();
+  }
+
+  /** The oldest holder always goes on, because only the end of its command frees its memory. */
   #next(): Waiter | undefined {
-    if (this.#repeatedBytes < MAX_REPEATED_BYTES) for (const each of this.#line) if (!each.isCongested()) return each;
-    return undefined;
+    const oldest = this.#holders.keys().next().value;
+    if (oldest !== undefined && this.#line.has(oldest)) return oldest;
+    return this.#isContended ? undefined : this.#line.values().find(each => this.#mayGo(each));
+  }
+
+  #mayGo(waiter: Waiter): boolean {
+    return this.#holders.has(waiter) || !waiter.isCongested();
   }
 }

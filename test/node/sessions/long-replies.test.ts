@@ -65,6 +65,22 @@ describe('Many clients that ask for a long reply at once', () => {
     expect(writer.call('INCR {s}n')).toBe(`:${CLIENTS + 1}`);
   });
 
+  it('collect the copies of a few cross-slot commands at a time', () => {
+    const { nodes, writer, clients, budget } = crowd(1, true);
+    for (const key of ['a', 'b', 'c']) writer.call(`SET ${key} ${VALUE}`);
+    const hold = vi.spyOn(budget, 'hold');
+    for (const client of clients) client.send('BITOP AND d a b c');
+    let most = 0;
+    for (let round = 0; round < 10 * CLIENTS && clients.some(({ session }) => session.isWaiting); round++) {
+      nodes.advance(1);
+      most = Math.max(most, sum(hold.mock.calls.map(([bytes]) => bytes)));
+      for (const { session } of clients) session.resume();
+    }
+    expect(new Set(clients.map(client => client.received()))).toEqual(new Set([`:${MIB}`]));
+    expect(most).toBeLessThan(30 * MIB);
+    expect(sum(hold.mock.calls.map(([bytes]) => bytes))).toBe(0);
+  });
+
   it('delay no short reply, and give their turns back when they leave', () => {
     const { nodes, clients, budget } = crowd(0, false);
     const [short, last] = [clients.pop()!, clients.pop()!];
