@@ -27,7 +27,8 @@ export class SharedBudget {
   readonly #line = new Set<Waiter>();
   /** The bytes of the replies that unfinished commands have collected. The oldest comes first. */
   readonly #holders = new Map<Waiter, number>();
-  #longBytes = 0;
+  #heldBytes = 0;
+  #repeatedBytes = 0;
 
   /** Whether a connection may add to its operations in flight, which have this cost. */
   admits(own: number): boolean {
@@ -49,7 +50,7 @@ export class SharedBudget {
   }
 
   get #isContended(): boolean {
-    return this.#longBytes >= MAX_LONG_BYTES;
+    return this.#repeatedBytes + this.#heldBytes >= MAX_LONG_BYTES;
   }
 
   /** Whether an operation with a reply of this length may be repeated now. If not, the connection is woken in its turn. */
@@ -57,13 +58,13 @@ export class SharedBudget {
     this.#line.add(waiter);
     if (!this.#mayGo(waiter) || waiter !== this.#next()) return false;
     this.#line.delete(waiter);
-    this.#longBytes += bytes;
+    this.#repeatedBytes += bytes;
     this.wakeNext();
     return true;
   }
 
   endRepeat(bytes: number, waiter: Waiter): void {
-    this.#longBytes -= bytes;
+    this.#repeatedBytes -= bytes;
     waiter.wake();
     this.wakeNext();
   }
@@ -73,7 +74,7 @@ export class SharedBudget {
     const held = (this.#holders.get(waiter) ?? 0) + bytes;
     if (held === 0) this.#holders.delete(waiter);
     else this.#holders.set(waiter, held);
-    this.#longBytes += bytes;
+    this.#heldBytes += bytes;
     if (bytes < 0) this.wakeNext();
   }
 
@@ -82,11 +83,11 @@ export class SharedBudget {
     if (this.#line.size > 0) this.#next()?.wake();
   }
 
-  /** The oldest holder always goes on, because only the end of its command frees its memory. */
+  /** Holders go first, the oldest ahead, because only the end of their commands frees their memory. */
   #next(): Waiter | undefined {
-    const oldest = this.#holders.keys().next().value;
-    if (oldest !== undefined && this.#line.has(oldest)) return oldest;
-    return this.#isContended ? undefined : this.#line.values().find(each => this.#mayGo(each));
+    if (this.#repeatedBytes >= MAX_LONG_BYTES) return undefined;
+    const holder = this.#holders.keys().find(each => this.#line.has(each));
+    return holder !== undefined || this.#isContended ? holder : this.#line.values().find(each => this.#mayGo(each));
   }
 
   #mayGo(waiter: Waiter): boolean {

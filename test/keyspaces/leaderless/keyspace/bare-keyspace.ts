@@ -6,11 +6,14 @@ import { Keyspace } from '../../../../src/keyspaces/leaderless/keyspace/keyspace
 import type { KeyspacePolicy } from '../../../../src/keyspaces/policy.ts';
 import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
 import { WorkingMemory } from '../../../../src/lib/working-memory.ts';
+import { NEWEST_VERSION } from '../../../../src/protocol/redis/log-version.ts';
 
 /** An empty keyspace in memory, without an engine. It has a store and a placement, but runs no commands. */
 export function bareKeyspace(policy: KeyspacePolicy, placement: Placement): Keyspace {
   const host: Partial<TransactionHost> = {
+    actor: 'n1.0',
     actors: new Actors(),
+    clusterVersion: () => NEWEST_VERSION,
     hashKey: [1, 2],
     random: new SeededRandom(0),
     workingMemory: new WorkingMemory(),
