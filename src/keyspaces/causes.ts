@@ -6,7 +6,10 @@ import { readerOf } from '../lib/byte-reader.ts';
 
 export const NO_CAUSES = Buffer.alloc(0);
 
-/** The lane of a node's keyspace events and of the scripts that it coordinates. A connection's lane is its client id. */
+/**
+ * The lane of keyspace events and of scripts' messages. A receiver has one for all senders, because those of one
+ * connection leave from several nodes. A connection's lane is its client id.
+ */
 export const NODE_LANE = 0;
 
 /** A node's wait for one keyspace's part of the causes. */

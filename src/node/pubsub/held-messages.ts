@@ -1,5 +1,5 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
-import { type CatchingUp, decodeCauses } from '../../keyspaces/causes.ts';
+import { type CatchingUp, decodeCauses, NODE_LANE } from '../../keyspaces/causes.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
@@ -47,7 +47,7 @@ const LOG_INTERVAL_MS = 10_000;
  */
 export class HeldMessages {
   readonly #ports: HoldingPorts;
-  /** By sender and lane. None is empty. */
+  /** By sender and lane, except that all senders share `NODE_LANE`. None is empty. */
   readonly #lanes = new Map<string, Fifo<Held>>();
   readonly #memory: Reservation;
   #count = 0;
@@ -76,7 +76,7 @@ export class HeldMessages {
    */
   add(from: Peer | undefined, lane: number, causes: Buffer, bytes: number, deliver: () => void): void {
     const waits = this.#waitsFor(causes, from).filter(each => !each.isDone());
-    const name = `${from?.name ?? ''} ${lane}`;
+    const name = lane === NODE_LANE ? '' : `${from?.name ?? ''} ${lane}`;
     if (waits.length === 0 && !this.#lanes.has(name)) return deliver();
     const sinceMs = this.#ports.clock.monotonicMs();
     const held = {

@@ -3,7 +3,7 @@ import type { PollPorts } from '../../cluster/peers/polls.ts';
 import { truncatedText } from '../../commands/core/arguments.ts';
 import { Census, type CensusQuery } from '../../commands/pubsub/census.ts';
 import type { Channels, Origin, SubscriptionKind } from '../../commands/pubsub/subscriptions.ts';
-import { NODE_LANE } from '../../keyspaces/causes.ts';
+import { NO_CAUSES, NODE_LANE, originOnNode } from '../../keyspaces/causes.ts';
 import { type Encoded, LONG_MESSAGE_BYTES, MessageType } from '../../keyspaces/wire/message-type.ts';
 import { type Hold, type Publication, PubSubMessages } from '../../keyspaces/wire/pubsub-messages.ts';
 import { ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
@@ -50,6 +50,8 @@ interface Member {
   readonly backlog: Backlog;
   readonly inbox: OrderedInbox;
 }
+
+const WITHOUT_CAUSES = originOnNode(() => NO_CAUSES);
 
 const QUEUE_IS_FULL = 'dropped a published message: the send queue is full';
 
@@ -141,7 +143,7 @@ export class PubSub implements Channels {
 
   publish(space: ChannelSpace, channel: Buffer, payload: Buffer, given?: Origin): void {
     const publication = { space, channel, payload };
-    const origin = given && this.#host.held.isInUse ? given : undefined;
+    const origin = this.#originOf(given);
     for (const peer of this.#interestedIn(channel)) this.#send(peer, publication, origin);
     if (origin === undefined) this.#deliver(publication);
     else this.#deliverOwn(publication, origin, () => {});
@@ -152,15 +154,25 @@ export class PubSub implements Channels {
     channel: Buffer,
     payload: Buffer,
     done: (receivers: number) => void,
-    origin?: Origin,
+    given?: Origin,
   ): void {
     const publication = { space, channel, payload };
     const peers = this.#interestedIn(channel);
-    if (origin !== undefined && this.#host.held.isInUse) return this.#countHeld(publication, peers, origin, done);
+    const origin = this.#originOf(given);
+    if (origin !== undefined) return this.#countHeld(publication, peers, origin, done);
     const local = this.#deliver(publication);
     if (peers.length === 0) return done(local);
     const send = (to: Peer, id: number): boolean => this.#send(to, publication, undefined, id);
     this.#receivers.collect(peers, payload.length, 0, send, remote => done(local + sum(remote)));
+  }
+
+  /**
+   * Undefined for a publication that is delivered on arrival. While commands publish events, even one without causes
+   * queues, or it could overtake a held event of its connection.
+   */
+  #originOf(given: Origin | undefined): Origin | undefined {
+    const origin = given ?? (this.#host.hasEvents() ? WITHOUT_CAUSES : undefined);
+    return origin && this.#host.held.isInUse ? origin : undefined;
   }
 
   #countHeld(publication: Unsent, peers: readonly Peer[], origin: Origin, done: (receivers: number) => void): void {

@@ -336,6 +336,29 @@ describe('A held message', SLOW, () => {
   });
 });
 
+describe("While another connection's event is held, a subscriber gets in order", SLOW, () => {
+  it.each([
+    ['the events that leave from different nodes', ['HSET {k}h f v', 'DEL {k}h', 'HSET {k}h f v'], 'hset del hset'],
+    ['the events of different databases', ['SET {k}h 1', 'SELECT 1', 'DEL {k}h', 'INCR {k}h'], 'set incrby'],
+    ['an event and a message without causes', ['SELECT 3', 'SET {k}h 1', 'PUBLISH __key:{k}h m'], 'set m'],
+  ])('%s', (_, lines, expected) => {
+    const keyspaces = [{ ...EVENTUAL, coordinator: 'first' as const }, QUORUM, MIRROR, STRONG];
+    const { nodes, first, second, third } = withRoles(new CrdtNodes(3, { keyspaces }));
+    const subscriber = nodes.client(third, 'CONFIG SET notify-keyspace-events KA', 'PSUBSCRIBE __key*');
+    const other = keysUpTo(100).find(key => ownersOf(nodes, first, key)[0] === second)!;
+    const release = delayWritesTo(nodes, third);
+    nodes.client(second, `SET ${other} 1`);
+    const { lost } = nodes;
+    nodes.lost = envelope => envelope.from === second && lost(envelope);
+    const client = nodes.client(second, ...lines.slice(0, -1));
+    client.send(lines.at(-1)!);
+    nodes.advance(60);
+    release();
+    const events = plain(subscriber.received()).matchAll(/:\{k\}h (\w+)/g);
+    expect(Array.from(events, ([, event]) => event).join(' ')).toBe(expected);
+  });
+});
+
 it('A message with malformed causes is delivered', () => {
   const { nodes, first, third } = withRoles();
   const subscriber = nodes.client(third, 'SUBSCRIBE c');
