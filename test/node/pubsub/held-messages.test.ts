@@ -359,6 +359,55 @@ describe("While another connection's event is held, a subscriber gets in order",
   });
 });
 
+describe('A key that two regions write at the same time', SLOW, () => {
+  /** @returns the nodes, and the owners of `k` in each region, of which the first is the relay. */
+  function inTwoRegions() {
+    const nodes = new RegionNodes('a1 a2 b1 b2').form();
+    const ownersIn = (region: string) => ownersOf(nodes, `${region}1`, 'k').filter(name => name[0] === region);
+    return { nodes, a: ownersIn('a'), b: ownersIn('b') };
+  }
+
+  it.each([
+    ['INCR k', 'INCR k'],
+    ['SET k 1', 'SET k 2'],
+    ['SET k 1', 'DEL k'],
+    ['HSET k a 1', 'HSET k b 2'],
+  ])('delays no message from either, after %s and %s', (...lines) => {
+    const { nodes, a, b } = inTwoRegions();
+    const subscribers = [...a, ...b].map(name => clientOf(nodes, name, 'SUBSCRIBE c'));
+    const publishers = [clientOf(nodes, a[0]!, lines[0]), clientOf(nodes, b[0]!)];
+    nodes.advance(1_000);
+    nodes.roundTripMs = 40;
+    // Only the writes themselves can release a message.
+    const { lost } = nodes;
+    nodes.lost = envelope => envelope.bytes[0] === syncRoot || lost(envelope);
+    for (let round = 0; round < 3; round++) {
+      for (const [i, publisher] of publishers.entries()) publisher.call(lines[i]!);
+      for (const publisher of publishers) publisher.call('PUBLISH c m');
+    }
+    expect(nodes.logged.filter(line => line.includes(WARNING))).toEqual([]);
+    expect(subscribers.map(each => each.received().match(/message/g)!.length)).toEqual([6, 6, 6, 6]);
+  });
+
+  it('is passed on by its relay in one message with the deletion that has replaced it', () => {
+    const { nodes, a, b } = inTwoRegions();
+    nodes.call(a[0]!, 'SET k old');
+    nodes.roundTripMs = 40;
+    const [writer, deleter] = [clientOf(nodes, a[0]!), clientOf(nodes, b[0]!)];
+    writer.call('SET k replaced');
+    nodes.nowMs++;
+    deleter.call('DEL k');
+    const passedOn: Buffer[] = [];
+    nodes.observe = ({ from, bytes }) => void (from === b[0] && bytes.includes('replaced') && passedOn.push(bytes));
+    nodes.advance(40);
+    expect(passedOn.map(bytes => bytes[0])).toEqual([batchedWrites]);
+    const deletion = storedKeyspace(nodes.node(b[0]!), 0)!.store;
+    const stamp = Buffer.alloc(8);
+    stamp.writeDoubleBE(deletion.records.stampOf(deletion.seek(Buffer.from('k')).ref));
+    expect(passedOn[0]!.includes(stamp)).toBe(true);
+  });
+});
+
 it('A message with malformed causes is delivered', () => {
   const { nodes, first, third } = withRoles();
   const subscriber = nodes.client(third, 'SUBSCRIBE c');

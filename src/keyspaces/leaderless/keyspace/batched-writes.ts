@@ -67,8 +67,9 @@ export class BatchedWrites {
     return isSent;
   }
 
-  /** Puts all that the action sends into one message per peer, however long. A `flush` divides them. */
+  /** Puts all that the action sends into one message per peer, however long. A `flush` divides them. Calls may nest. */
   together(action: () => void): void {
+    if (this.#group !== undefined) return action();
     const group = new Set<Peer>();
     this.#group = group;
     try {

@@ -1,7 +1,7 @@
 import type { ActorIndex } from '../../../cluster/clocks/actors.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import { isFieldKey } from '../../../lib/field-key.ts';
-import { type MergeOutcome, NO_RECORD } from '../../../storage/record-store.ts';
+import { isFieldKey, isFieldMapKey } from '../../../lib/field-key.ts';
+import { type MergeOutcome, NO_RECORD, type RecordStore } from '../../../storage/record-store.ts';
 import type { StoredRecord } from '../../../storage/records/record.ts';
 import { stampOf, versionOf } from '../../../storage/records/versions.ts';
 import type { EngineHost } from '../../engine-host.ts';
@@ -131,11 +131,19 @@ export function applyForReader(
   }
   const store = keyspace.storeOf(slot);
   if (!isFieldKey(key)) keyspace.earlierTotals.willMerge(store, slot, hash, key, record);
+  // Each replica gives the join of concurrent field maps its own dot. A session sees nothing new in another's.
+  const isKnownMap = record.previous === undefined && isFieldMapKey(key) && holdsValue(store, slot, hash, key, record);
   const outcome = store.merge(slot, hash, key, record);
   // A `SET` that loses may still reset increments.
-  keyspace.vectors.merged(slot, record, outcome === 'stored' || (outcome === 'behind' && record.counter !== undefined));
+  const isNew = outcome === 'stored' || (outcome === 'behind' && record.counter !== undefined);
+  keyspace.vectors.merged(slot, record, isNew && !isKnownMap);
   if (outcome === 'stored') context.heldVersions.add(record.counter?.base ?? record.dot, context.stamps.last);
   return outcome;
+}
+
+function holdsValue(store: RecordStore, slot: number, hash: number, key: Uint8Array, { value }: StoredRecord): boolean {
+  const ref = store.find(slot, hash, key);
+  return ref !== NO_RECORD && value !== undefined && Buffer.compare(store.records.valueView(ref), value) === 0;
 }
 
 function isCollected(

@@ -6,6 +6,9 @@ import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 
+/** Values that are sent together are copied. Beyond this length that costs more than anti-entropy. */
+const MAX_PAIR_BYTES = 1 << 20;
+
 /**
  * Carries a write that waits for no other region to each of them once. The coordinator sends it to one writer there,
  * the *relay*, which merges it and passes it on to the other writers of its region.
@@ -33,20 +36,30 @@ export class Relay {
   }
 
   /**
-   * Passes on a write that this node has merged as the relay. It sends the stored version, not the one that it has
-   * received: a delivery barrier covers the coordinator's link to this node, but not a second hop.
+   * Passes on a write that this node has merged as the relay. It sends the stored version: the received one may be
+   * older than a tombstone, and a delivery barrier covers the coordinator's link to this node, but not a second hop.
+   *
+   * Only the received version continues its writer's entry in the slot vector. So if the two differ, it precedes the
+   * stored one in the same message, which a replica merges in one step.
    */
   passOn(keyspace: Keyspace, slot: number, key: Uint8Array, received: StoredRecord): void {
     const { store, placement, db } = keyspace;
     const ref = store.find(slot, store.hashOf(key), key);
     if (ref === NO_RECORD) return;
-    const { messages, epoch, sendBatched } = this.#context;
-    const previous = isVersion(received, storedVersionOf(store, ref)) ? received.previous : undefined;
-    const message = messages.encodeReplicate(0, epoch, db, key, { ...store.records.read(ref), previous });
-    for (const peer of placement.writersOf(slot)) {
-      if (peer.isSelf || peer.isRemote) continue;
-      if (!sendBatched(peer, message) || !peer.reachable) this.#addHints([peer], keyspace, slot, key);
-    }
+    const { messages, epoch, sendBatched, sendTogether } = this.#context;
+    const send = (record: StoredRecord): void => {
+      const message = messages.encodeReplicate(0, epoch, db, key, record);
+      for (const peer of placement.writersOf(slot)) {
+        if (peer.isSelf || peer.isRemote) continue;
+        if (!sendBatched(peer, message) || !peer.reachable) this.#addHints([peer], keyspace, slot, key);
+      }
+    };
+    const { previous } = received;
+    const stored = store.records.read(ref);
+    const bytes = (received.value?.length ?? 0) + (stored.value?.length ?? 0);
+    if (isVersion(received, storedVersionOf(store, ref))) send({ ...stored, previous });
+    else if (previous === undefined || bytes > MAX_PAIR_BYTES) send(stored);
+    else sendTogether(() => [received, stored].forEach(send));
   }
 
   /**
