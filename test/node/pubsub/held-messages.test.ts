@@ -5,9 +5,12 @@ import { VectorQueries } from '../../../src/keyspaces/leaderless/sessions/vector
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { PubSubMessages } from '../../../src/keyspaces/wire/pubsub-messages.ts';
 import { readerOf } from '../../../src/lib/byte-reader.ts';
+import { randomBelow } from '../../../src/lib/random.ts';
+import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { HeldMessages } from '../../../src/node/pubsub/held-messages.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
+import { EVERY_SLOT } from '../../../src/storage/records/slot-vector.ts';
 import { CrdtNodes, plain } from '../../keyspaces/crdt/crdt-nodes.ts';
 import { keysUpTo, tokenOf, whileLosing } from '../../keyspaces/leaderless/sessions/session-nodes.ts';
 import { EVENTUAL, MIRROR, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
@@ -468,6 +471,15 @@ describe('The causes on the bus', SLOW, () => {
     expect(later.map(causes => causes!.equals(NO_CAUSES))).toEqual([false, false, true]);
   });
 
+  it('name only the slots used since the last message to that node, after thousands of commands', () => {
+    const nodes = subscribed();
+    const publisher = nodes.client('n1', ...keysUpTo(500).map(key => `SET ${key} 1`), 'PUBLISH c m', 'SET a 1');
+    publisher.pipeline(Array.from({ length: 5_000 }, () => 'SET b 1'));
+    const lines = ['PUBLISH c m', 'SET a 2', 'SET b 2', 'PUBLISH c m'];
+    const [afterThousands, afterTwo] = causesOf(nodes, publisher, lines);
+    expect(afterThousands!.length).toBe(afterTwo!.length);
+  });
+
   it('are repeated after a link has broken', () => {
     const nodes = subscribed();
     const publisher = nodes.client('n1', 'SET k 1', 'PUBLISH c m');
@@ -475,4 +487,23 @@ describe('The causes on the bus', SLOW, () => {
     nodes.restoreLink('n1', 'n2');
     expect(causesOf(nodes, publisher, ['PUBLISH c m'])[0]!.length).toBeGreaterThan(0);
   });
+});
+
+it('A slot journal returns exactly the slots added since the last call for each receiver', () => {
+  const random = new SeededRandom(1);
+  const journal = new SlotJournal();
+  const receivers = [new Set<number>(), new Set<number>(), new Set<number>()];
+  for (const receiver of receivers) expect(journal.take(receiver)).toBeUndefined();
+  for (let round = 0; round < 60; round++) {
+    const slots = Array.from({ length: 1 + randomBelow(random, 50) }, () => randomBelow(random, EVERY_SLOT));
+    slots.push(EVERY_SLOT);
+    for (let left = randomBelow(random, 3_000); left > 0; left--) {
+      const slot = slots[left % slots.length]!;
+      journal.add(slot);
+      for (const receiver of receivers) receiver.add(slot);
+    }
+    const receiver = receivers[randomBelow(random, receivers.length)]!;
+    expect(new Set(journal.take(receiver))).toEqual(receiver);
+    receiver.clear();
+  }
 });
