@@ -388,10 +388,10 @@ export class Node implements NodeStatus {
     for (const { membership } of this.cluster?.engines ?? []) membership.beginShutdown?.();
   }
 
-  /** Call this before closing the clients. @returns see `BlockedClients.stopDelivering`. */
+  /** Call this before closing the clients. @returns see `BlockedClients.stopDelivering` and `HeldMessages.drain`. */
   stopDelivering(): boolean {
     const databases = [...(this.cluster?.databases.values() ?? [])];
-    return databases.map(({ commands }) => commands?.blocked.stopDelivering()).includes(true);
+    return [this.#held.drain(), ...databases.map(({ commands }) => commands?.blocked.stopDelivering())].includes(true);
   }
 
   /** Call this before `ClusterMember.leave`. @returns see `StrongCommands.prepareShutdown`. */

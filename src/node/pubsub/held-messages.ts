@@ -53,6 +53,7 @@ export class HeldMessages {
   #count = 0;
   #willRecheck = false;
   #nextLogMs = 0;
+  #stopMs: number | undefined;
 
   constructor(ports: HoldingPorts) {
     this.#ports = ports;
@@ -122,6 +123,12 @@ export class HeldMessages {
       this.#willRecheck = false;
       for (const [name, lane] of this.#lanes) this.#release(name, lane);
     });
+  }
+
+  /** For a graceful stop. @returns whether a message that had arrived by the first call is still held. */
+  drain(): boolean {
+    this.#stopMs ??= this.#ports.clock.monotonicMs();
+    return this.#lanes.values().some(lane => lane.peek()!.sinceMs <= this.#stopMs!);
   }
 
   tick(): void {

@@ -323,6 +323,41 @@ describe('A held message', SLOW, () => {
     expect(nodes.node(third).workingMemory.usedBytes).toBe(usedBytes);
   });
 
+  it('is delivered before its node closes its clients, which later messages do not put off', () => {
+    const { nodes, first, third, publisher, release, payloads } = withHeldMessage();
+    expect(nodes.node(third).stopDelivering()).toBe(true);
+    nodes.advance(20);
+    release();
+    expect([payloads(), publisher.received()]).toEqual(['1', ':1']);
+
+    delayWritesTo(nodes, third);
+    const later = nodes.client(first, 'SET k later');
+    later.send('PUBLISH c 2');
+    nodes.settle();
+    expect([nodes.node(third).stopDelivering(), payloads()]).toEqual([false, '']);
+    nodes.node(third).member.leave();
+    nodes.settle();
+    nodes.crash(third);
+    nodes.advance(20);
+    expect(later.received()).toBe(':0');
+  });
+
+  it('is delivered and counted while its sender stops', () => {
+    const { nodes, first, third } = withRoles();
+    const subscriber = nodes.client(third, 'SUBSCRIBE c');
+    const publisher = whileLosing(
+      nodes,
+      ({ to }) => to === third,
+      () => nodes.client(first, 'SET k new'),
+    );
+    publisher.send('PUBLISH c 1');
+    const sender = nodes.node(first);
+    sender.beginShutdown();
+    nodes.advanceUntil(() => !sender.stopDelivering() && !publisher.session.isWaiting && !sender.handOffWrites());
+    expect([plain(subscriber.received()), publisher.received()]).toEqual(['message c 1', ':1']);
+    expect(nodes.logged.join()).not.toContain(WARNING);
+  });
+
   it('does not wait for the writes of a crashed node once the others have been merged', () => {
     const { nodes, first, second, third } = withRoles();
     const subscriber = nodes.client(third, 'SUBSCRIBE c');
@@ -409,6 +444,21 @@ describe('A key that two regions write at the same time', SLOW, () => {
     stamp.writeDoubleBE(deletion.records.stampOf(deletion.seek(Buffer.from('k')).ref));
     expect(passedOn[0]!.includes(stamp)).toBe(true);
   });
+});
+
+it.each([0, 1, 2])('Invalidations arrive while owner %d of the key is down', SLOW, index => {
+  const { nodes, first, second, third, others } = withRoles(new CrdtNodes(4));
+  const owners = [first, second, third];
+  const [down] = owners.splice(index, 1);
+  const trackers = [...owners, ...others].map(name => nodes.client(name, ...TRACKING));
+  nodes.crash(down!);
+  for (const downMs of [0, 15_000]) {
+    nodes.advance(downMs);
+    for (const tracker of trackers) tracker.received();
+    expect(nodes.client(others[0]!).call(`SET k ${downMs}`)).toBe('+OK');
+    for (const tracker of trackers) nodes.advanceUntil(() => /invalidate.* k\b/.test(tracker.received()));
+  }
+  expect(nodes.logged.join()).not.toContain(WARNING);
 });
 
 it('A message with malformed causes is delivered', () => {
