@@ -1,5 +1,5 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
-import { type CatchingUp, decodeCauses } from '../../keyspaces/causes.ts';
+import { type CatchingUp, decodeCauses, NODE_LANE } from '../../keyspaces/causes.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
@@ -47,12 +47,13 @@ const LOG_INTERVAL_MS = 10_000;
  */
 export class HeldMessages {
   readonly #ports: HoldingPorts;
-  /** By sender and lane. None is empty. */
+  /** By sender and lane, except that all senders share `NODE_LANE`. None is empty. */
   readonly #lanes = new Map<string, Fifo<Held>>();
   readonly #memory: Reservation;
   #count = 0;
   #willRecheck = false;
   #nextLogMs = 0;
+  #stopMs: number | undefined;
 
   constructor(ports: HoldingPorts) {
     this.#ports = ports;
@@ -76,7 +77,7 @@ export class HeldMessages {
    */
   add(from: Peer | undefined, lane: number, causes: Buffer, bytes: number, deliver: () => void): void {
     const waits = this.#waitsFor(causes, from).filter(each => !each.isDone());
-    const name = `${from?.name ?? ''} ${lane}`;
+    const name = lane === NODE_LANE ? '' : `${from?.name ?? ''} ${lane}`;
     if (waits.length === 0 && !this.#lanes.has(name)) return deliver();
     const sinceMs = this.#ports.clock.monotonicMs();
     const held = {
@@ -122,6 +123,12 @@ export class HeldMessages {
       this.#willRecheck = false;
       for (const [name, lane] of this.#lanes) this.#release(name, lane);
     });
+  }
+
+  /** For a graceful stop. @returns whether a message that had arrived by the first call is still held. */
+  drain(): boolean {
+    this.#stopMs ??= this.#ports.clock.monotonicMs();
+    return this.#lanes.values().some(lane => lane.peek()!.sinceMs <= this.#stopMs!);
   }
 
   tick(): void {

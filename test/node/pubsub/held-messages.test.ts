@@ -5,9 +5,12 @@ import { VectorQueries } from '../../../src/keyspaces/leaderless/sessions/vector
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { PubSubMessages } from '../../../src/keyspaces/wire/pubsub-messages.ts';
 import { readerOf } from '../../../src/lib/byte-reader.ts';
+import { randomBelow } from '../../../src/lib/random.ts';
+import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { HeldMessages } from '../../../src/node/pubsub/held-messages.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
+import { EVERY_SLOT } from '../../../src/storage/records/slot-vector.ts';
 import { CrdtNodes, plain } from '../../keyspaces/crdt/crdt-nodes.ts';
 import { keysUpTo, tokenOf, whileLosing } from '../../keyspaces/leaderless/sessions/session-nodes.ts';
 import { EVENTUAL, MIRROR, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
@@ -320,6 +323,41 @@ describe('A held message', SLOW, () => {
     expect(nodes.node(third).workingMemory.usedBytes).toBe(usedBytes);
   });
 
+  it('is delivered before its node closes its clients, which later messages do not put off', () => {
+    const { nodes, first, third, publisher, release, payloads } = withHeldMessage();
+    expect(nodes.node(third).stopDelivering()).toBe(true);
+    nodes.advance(20);
+    release();
+    expect([payloads(), publisher.received()]).toEqual(['1', ':1']);
+
+    delayWritesTo(nodes, third);
+    const later = nodes.client(first, 'SET k later');
+    later.send('PUBLISH c 2');
+    nodes.settle();
+    expect([nodes.node(third).stopDelivering(), payloads()]).toEqual([false, '']);
+    nodes.node(third).member.leave();
+    nodes.settle();
+    nodes.crash(third);
+    nodes.advance(20);
+    expect(later.received()).toBe(':0');
+  });
+
+  it('is delivered and counted while its sender stops', () => {
+    const { nodes, first, third } = withRoles();
+    const subscriber = nodes.client(third, 'SUBSCRIBE c');
+    const publisher = whileLosing(
+      nodes,
+      ({ to }) => to === third,
+      () => nodes.client(first, 'SET k new'),
+    );
+    publisher.send('PUBLISH c 1');
+    const sender = nodes.node(first);
+    sender.beginShutdown();
+    nodes.advanceUntil(() => !sender.stopDelivering() && !publisher.session.isWaiting && !sender.handOffWrites());
+    expect([plain(subscriber.received()), publisher.received()]).toEqual(['message c 1', ':1']);
+    expect(nodes.logged.join()).not.toContain(WARNING);
+  });
+
   it('does not wait for the writes of a crashed node once the others have been merged', () => {
     const { nodes, first, second, third } = withRoles();
     const subscriber = nodes.client(third, 'SUBSCRIBE c');
@@ -334,6 +372,93 @@ describe('A held message', SLOW, () => {
     expect(plain(subscriber.received())).toBe('message c 2');
     expect(nodes.logged.join()).not.toContain(WARNING);
   });
+});
+
+describe("While another connection's event is held, a subscriber gets in order", SLOW, () => {
+  it.each([
+    ['the events that leave from different nodes', ['HSET {k}h f v', 'DEL {k}h', 'HSET {k}h f v'], 'hset del hset'],
+    ['the events of different databases', ['SET {k}h 1', 'SELECT 1', 'DEL {k}h', 'INCR {k}h'], 'set incrby'],
+    ['an event and a message without causes', ['SELECT 3', 'SET {k}h 1', 'PUBLISH __key:{k}h m'], 'set m'],
+  ])('%s', (_, lines, expected) => {
+    const keyspaces = [{ ...EVENTUAL, coordinator: 'first' as const }, QUORUM, MIRROR, STRONG];
+    const { nodes, first, second, third } = withRoles(new CrdtNodes(3, { keyspaces }));
+    const subscriber = nodes.client(third, 'CONFIG SET notify-keyspace-events KA', 'PSUBSCRIBE __key*');
+    const other = keysUpTo(100).find(key => ownersOf(nodes, first, key)[0] === second)!;
+    const release = delayWritesTo(nodes, third);
+    nodes.client(second, `SET ${other} 1`);
+    const { lost } = nodes;
+    nodes.lost = envelope => envelope.from === second && lost(envelope);
+    const client = nodes.client(second, ...lines.slice(0, -1));
+    client.send(lines.at(-1)!);
+    nodes.advance(60);
+    release();
+    const events = plain(subscriber.received()).matchAll(/:\{k\}h (\w+)/g);
+    expect(Array.from(events, ([, event]) => event).join(' ')).toBe(expected);
+  });
+});
+
+describe('A key that two regions write at the same time', SLOW, () => {
+  /** @returns the nodes, and the owners of `k` in each region, of which the first is the relay. */
+  function inTwoRegions() {
+    const nodes = new RegionNodes('a1 a2 b1 b2').form();
+    const ownersIn = (region: string) => ownersOf(nodes, `${region}1`, 'k').filter(name => name[0] === region);
+    return { nodes, a: ownersIn('a'), b: ownersIn('b') };
+  }
+
+  it.each([
+    ['INCR k', 'INCR k'],
+    ['SET k 1', 'SET k 2'],
+    ['SET k 1', 'DEL k'],
+    ['HSET k a 1', 'HSET k b 2'],
+  ])('delays no message from either, after %s and %s', (...lines) => {
+    const { nodes, a, b } = inTwoRegions();
+    const subscribers = [...a, ...b].map(name => clientOf(nodes, name, 'SUBSCRIBE c'));
+    const publishers = [clientOf(nodes, a[0]!, lines[0]), clientOf(nodes, b[0]!)];
+    nodes.advance(1_000);
+    nodes.roundTripMs = 40;
+    // Only the writes themselves can release a message.
+    const { lost } = nodes;
+    nodes.lost = envelope => envelope.bytes[0] === syncRoot || lost(envelope);
+    for (let round = 0; round < 3; round++) {
+      for (const [i, publisher] of publishers.entries()) publisher.call(lines[i]!);
+      for (const publisher of publishers) publisher.call('PUBLISH c m');
+    }
+    expect(nodes.logged.filter(line => line.includes(WARNING))).toEqual([]);
+    expect(subscribers.map(each => each.received().match(/message/g)!.length)).toEqual([6, 6, 6, 6]);
+  });
+
+  it('is passed on by its relay in one message with the deletion that has replaced it', () => {
+    const { nodes, a, b } = inTwoRegions();
+    nodes.call(a[0]!, 'SET k old');
+    nodes.roundTripMs = 40;
+    const [writer, deleter] = [clientOf(nodes, a[0]!), clientOf(nodes, b[0]!)];
+    writer.call('SET k replaced');
+    nodes.nowMs++;
+    deleter.call('DEL k');
+    const passedOn: Buffer[] = [];
+    nodes.observe = ({ from, bytes }) => void (from === b[0] && bytes.includes('replaced') && passedOn.push(bytes));
+    nodes.advance(40);
+    expect(passedOn.map(bytes => bytes[0])).toEqual([batchedWrites]);
+    const deletion = storedKeyspace(nodes.node(b[0]!), 0)!.store;
+    const stamp = Buffer.alloc(8);
+    stamp.writeDoubleBE(deletion.records.stampOf(deletion.seek(Buffer.from('k')).ref));
+    expect(passedOn[0]!.includes(stamp)).toBe(true);
+  });
+});
+
+it.each([0, 1, 2])('Invalidations arrive while owner %d of the key is down', SLOW, index => {
+  const { nodes, first, second, third, others } = withRoles(new CrdtNodes(4));
+  const owners = [first, second, third];
+  const [down] = owners.splice(index, 1);
+  const trackers = [...owners, ...others].map(name => nodes.client(name, ...TRACKING));
+  nodes.crash(down!);
+  for (const downMs of [0, 15_000]) {
+    nodes.advance(downMs);
+    for (const tracker of trackers) tracker.received();
+    expect(nodes.client(others[0]!).call(`SET k ${downMs}`)).toBe('+OK');
+    for (const tracker of trackers) nodes.advanceUntil(() => /invalidate.* k\b/.test(tracker.received()));
+  }
+  expect(nodes.logged.join()).not.toContain(WARNING);
 });
 
 it('A message with malformed causes is delivered', () => {
@@ -396,6 +521,15 @@ describe('The causes on the bus', SLOW, () => {
     expect(later.map(causes => causes!.equals(NO_CAUSES))).toEqual([false, false, true]);
   });
 
+  it('name only the slots used since the last message to that node, after thousands of commands', () => {
+    const nodes = subscribed();
+    const publisher = nodes.client('n1', ...keysUpTo(500).map(key => `SET ${key} 1`), 'PUBLISH c m', 'SET a 1');
+    publisher.pipeline(Array.from({ length: 5_000 }, () => 'SET b 1'));
+    const lines = ['PUBLISH c m', 'SET a 2', 'SET b 2', 'PUBLISH c m'];
+    const [afterThousands, afterTwo] = causesOf(nodes, publisher, lines);
+    expect(afterThousands!.length).toBe(afterTwo!.length);
+  });
+
   it('are repeated after a link has broken', () => {
     const nodes = subscribed();
     const publisher = nodes.client('n1', 'SET k 1', 'PUBLISH c m');
@@ -403,4 +537,23 @@ describe('The causes on the bus', SLOW, () => {
     nodes.restoreLink('n1', 'n2');
     expect(causesOf(nodes, publisher, ['PUBLISH c m'])[0]!.length).toBeGreaterThan(0);
   });
+});
+
+it('A slot journal returns exactly the slots added since the last call for each receiver', () => {
+  const random = new SeededRandom(1);
+  const journal = new SlotJournal();
+  const receivers = [new Set<number>(), new Set<number>(), new Set<number>()];
+  for (const receiver of receivers) expect(journal.take(receiver)).toBeUndefined();
+  for (let round = 0; round < 60; round++) {
+    const slots = Array.from({ length: 1 + randomBelow(random, 50) }, () => randomBelow(random, EVERY_SLOT));
+    slots.push(EVERY_SLOT);
+    for (let left = randomBelow(random, 3_000); left > 0; left--) {
+      const slot = slots[left % slots.length]!;
+      journal.add(slot);
+      for (const receiver of receivers) receiver.add(slot);
+    }
+    const receiver = receivers[randomBelow(random, receivers.length)]!;
+    expect(new Set(journal.take(receiver))).toEqual(receiver);
+    receiver.clear();
+  }
 });
