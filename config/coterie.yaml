@@ -235,7 +235,7 @@ auth-timeout: 10s
 request-timeout: 500ms
 
 # How long a command may wait for a version that its client has seen before, on this or another connection.
-# After that it fails with STALE.
+# After that it fails with STALE. A published message waits as long for the writes that it announces.
 # Allowed: a duration from 0ms to 60s.
 session-timeout: 1s
 

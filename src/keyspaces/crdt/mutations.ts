@@ -5,7 +5,7 @@ import type { Clock } from '../../lib/ports/clock.ts';
 import { unitsOf } from '../../storage/operations/increment.ts';
 import type { Mutation } from '../../storage/operations/mutation.ts';
 import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
-import { withDeletion } from '../../storage/records/counter-writes.ts';
+import { withDeletionOf } from '../../storage/records/counter-writes.ts';
 import { NEVER } from '../../storage/records/record.ts';
 
 /** Stores a mutation whose condition has been checked, under a new timestamp of `actor`. */
@@ -29,9 +29,11 @@ export function storeMutation(
       return store.addUnits(slot, hash, key, unitsOf(mutation), { actor, stamp }, mutation.readAtMs ?? clock.wallMs());
     case 'raise':
       return store.raise(slot, hash, key, mutation.value, { actor, stamp }, mutation.readAtMs ?? clock.wallMs());
-    case 'expire':
+    case 'expire': {
       if (mutation.observed === undefined) return store.setExpiry(slot, hash, key, mutation.atMs, stamp, actor);
-      store.merge(slot, hash, key, withDeletion(store.actors, mutation.observed, { actor, stamp }));
+      const held = store.records.read(store.find(slot, hash, key));
+      store.merge(slot, hash, key, withDeletionOf(store.actors, held, mutation.observed, { actor, stamp }));
       return store.find(slot, hash, key);
+    }
   }
 }

@@ -11,8 +11,7 @@ import { ByteReader } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
-import { afterFlush, withDeletion } from '../../storage/records/counter-writes.ts';
-import { mergeRecords } from '../../storage/records/merge-records.ts';
+import { afterFlush, withDeletionOf } from '../../storage/records/counter-writes.ts';
 import { DELETED, type StoredRecord } from '../../storage/records/record.ts';
 import { stampOf } from '../../storage/records/versions.ts';
 import { RecordCodec } from '../wire/record-codec.ts';
@@ -63,7 +62,7 @@ export function observedDeletion(
   if (held === undefined || stampOf(held) < stampOf(observed)) return undefined;
   if (afterFlush(actors, observed, flushedUpTo) !== observed) return undefined;
   const dot = { actor: held.dot.actor, stamp: stampOf(held) + 1 };
-  const left = mergeRecords(actors, held, withDeletion(actors, observed, dot));
+  const left = withDeletionOf(actors, held, observed, dot);
   if (stampOf(left) !== dot.stamp) return undefined;
   const mutation = { kind: 'expire', atMs: DELETED, condition: 'always', observed } as const;
   return { change: { key: fieldKeyOf(key, name), mutation }, left };

@@ -34,7 +34,7 @@ import {
 } from './generations.ts';
 import { raisedAbove, sketchOf } from './hyperloglog-crdt.ts';
 import { mergeRecords } from './merge-records.ts';
-import { baseOf, DELETED, type Expiry, laterDot, type StoredRecord } from './record.ts';
+import { baseOf, DELETED, type Expiry, laterDot, NEVER, type StoredRecord } from './record.ts';
 
 /** An increment, or an addition to a HyperLogLog. */
 export interface Update {
@@ -206,10 +206,16 @@ export function withExpiry(actors: Actors, held: StoredRecord, expiry: Expiry): 
   return { ...held, ...recordOf(actors, { ...state, expiry: ofBase, generations }) };
 }
 
-/** Returns a field's record after its deletion, whether or not it has a counter. */
-export function withDeletion(actors: Actors, held: StoredRecord, dot: Dot): StoredRecord {
+/**
+ * Returns a field's record after the deletion of an earlier version. What was added since remains with its TTL, which is
+ * written again, so that the record has the deletion's dot. It lacks that dot if nothing of the version was left.
+ */
+export function withDeletionOf(actors: Actors, held: StoredRecord, observed: StoredRecord, dot: Dot): StoredRecord {
   const expiry = { dot, atMs: DELETED };
-  return held.counter === undefined ? { ...held, value: undefined, expiry } : withExpiry(actors, held, expiry);
+  const deleted = observed.counter ? withExpiry(actors, observed, expiry) : { ...observed, value: undefined, expiry };
+  const left = mergeRecords(actors, held, deleted);
+  if (left.value === undefined || left.counter?.mark === held.counter?.mark) return left;
+  return withExpiry(actors, left, { dot, atMs: left.expiry?.atMs ?? NEVER });
 }
 
 function lacksTtl({ sketch, lifetime }: Generation): boolean {
