@@ -20,6 +20,7 @@ export const BACKUP: ConnectionCommand<StoragePort> = {
   arity: -3,
   formerly: { arity: 3 },
   flags: ['admin'],
+  waitsForAll: true,
   summary: "Back up a node's on-disk data while it runs",
   complexity: 'O(N) where N is the number of records on disk',
   run({ args, connection, reply, server }) {

@@ -84,7 +84,8 @@ export class CollectionDeleter {
 
   /** Call this before the record of a dead field changes. */
   deadFieldWillChange(key: Buffer, name: Buffer, ref: RecordRef): void {
-    const observed = (): StoredRecord => this.#records.store.records.read(ref, Buffer.alloc(0));
+    const { records } = this.#records.store;
+    const observed = (): StoredRecord => records.read(ref, records.isTombstone(ref) ? undefined : Buffer.alloc(0));
     this.#changedFieldsOf(key)?.getOrInsertComputed(idOfName(name), () => ({
       name: Buffer.from(name),
       observed: observed(),

@@ -15,10 +15,14 @@ import { Deletions } from './deletion-crdt.ts';
 import { FieldIndex } from './field-index.ts';
 import { isDeletionName, isExpiryName, typeOfName } from './field-names.ts';
 import { type FieldRecords, isLive, type LiveField } from './field-records.ts';
+import { MAX_FIELDS } from './limits.ts';
 import { NamesByTime } from './names-by-time.ts';
 import { orderKeyOf, withWrite } from './write-order.ts';
 
-/** The work of a change in the trees of a large collection's index and cache. Mirrors size their merges by it. */
+/**
+ * The work of a change in the trees of a collection's index and cache, once they are too large for the CPU's cache. Mirrors
+ * size their merges by it.
+ */
 const ORDERED_CHANGE_UNITS = (4 * COST.command) / COST.lookup;
 
 /** Is notified synchronously when fields change. */
@@ -66,7 +70,9 @@ export class FieldIndexer implements FieldObserver {
       const fieldKey = this.#store.records.keyView(ref);
       const [key, name] = [clientKeyOf(fieldKey), nameIn(fieldKey)];
       this.#before = this.#countedAt(key, name, hash, ref);
-      if (this.#before.live?.isDeleted) this.#listener.deleter.deadFieldWillChange(key, name, ref);
+      // An increment that the deleter has not seen may revive a tombstone under a dot that the register covers.
+      const mayRevive = this.#before.live === undefined && this.#store.records.hasCounter(ref);
+      if (this.#before.live?.isDeleted || mayRevive) this.#listener.deleter.deadFieldWillChange(key, name, ref);
     }
   }
 
@@ -79,10 +85,8 @@ export class FieldIndexer implements FieldObserver {
     if (name.length === 0) this.#mapChanged(key, stats, ref);
     // Otherwise it is a copy, which counts once the map is promoted.
     else if (!stats.isMap) this.#recordChanged(key, stats, name, hash, ref);
-    if (stats.isOrdered) {
-      workMeter.units += ORDERED_CHANGE_UNITS;
-      this.#trackWrites(key, stats, ref);
-    }
+    if (stats.records > MAX_FIELDS) workMeter.units += ORDERED_CHANGE_UNITS;
+    if (stats.isOrdered) this.#trackWrites(key, stats, ref);
     this.#before = undefined;
     this.#mapBefore = undefined;
   }

@@ -59,7 +59,7 @@ export function observedDeletion(
 ): { readonly change: RecordChange; readonly left: StoredRecord } | undefined {
   const { actors, flushedUpTo } = records.store;
   const held = records.recordOf(key, name);
-  if (held === undefined || stampOf(held) < stampOf(observed)) return undefined;
+  if (held === undefined || (observed.value !== undefined && stampOf(held) < stampOf(observed))) return undefined;
   if (afterFlush(actors, observed, flushedUpTo) !== observed) return undefined;
   const dot = { actor: held.dot.actor, stamp: stampOf(held) + 1 };
   const left = withDeletionOf(actors, held, observed, dot);

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { CollectionDeleter } from '../../../src/keyspaces/crdt/collection-deleter.ts';
+import { MAX_FIELDS } from '../../../src/keyspaces/crdt/limits.ts';
 import { Keyspace } from '../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { Cluster } from '../../../src/node/cluster.ts';
@@ -103,6 +104,20 @@ describe.each([0, 2])('beside the deletion of a large collection in database %i'
 
   it.each(['PING', 'HINCRBY h n 50'])('after %s, a concurrent increment survives alone', setup => {
     expect(concurrently(setup, 'HINCRBY h n 1')).toEqual(['1 n']);
+  });
+
+  it('an unseen increment survives, although the deleter has incremented over 10,000 fields since', SLOW, () => {
+    const nodes = withHash(db);
+    const script = `"for i = ARGV[1], ARGV[1] + 499 do redis.call('hincrby', KEYS[1], i, 100) end"`;
+    for (let i = 0; i <= MAX_FIELDS; i += 500) nodes.at('n1', db).call(`EVAL ${script} 1 h ${i}`);
+    nodes.advance(2_000);
+    nodes.whileCut(db, (most, alone) => {
+      alone.call('HINCRBY h 1 7');
+      most.pipeline(['HINCRBY h 1 1', 'DEL h']);
+      nodes.advance(2_000);
+    });
+    nodes.advance(1_000);
+    expect(nodes.replies(db, 'HGETALL h')).toEqual(['1 7']);
   });
 
   it('the deleted value survives too with a planted bug that forgets what the deleter has observed', () => {
