@@ -21,7 +21,33 @@ interface Scenario {
 
 const LONG_TTL = /^:8\d\d$/;
 
+/** The node that is cut off begins two more windows of a rate limiter, which ends the first one for good. */
+const TWO_WINDOWS = [2_000, '> INCR k', '> EXPIRE k 1', 1_500, '> INCR k', '> EXPIRE k 1', 1_500];
+
 const SCENARIOS: readonly Scenario[] = [
+  ...[
+    { overwrite: 'SET k 100', value: /^150$/, ttl: /^:-1$/ },
+    { overwrite: 'SET k 100 EX 900', value: /^150$/, ttl: LONG_TTL },
+    { overwrite: 'DEL k', value: /^50$/, ttl: /^:-1$/ },
+  ].map(
+    ({ overwrite, value, ttl }): Scenario => ({
+      name: `the end of an old window spares the increments after ${overwrite}`,
+      before: ['INCR k', 'EXPIRE k 4'],
+      during: ['EXPIRE k 60', ...TWO_WINDOWS, overwrite, 'INCRBY k 50'],
+      after: [
+        ['GET k', value],
+        ['TTL k', ttl],
+      ],
+    }),
+  ),
+  ...[['INCR k'], ['INCR k', 'SET k 1', 'INCR k']].map(
+    (before): Scenario => ({
+      name: `an EXPIRE that has missed a SET spares the increments after it (${before})`,
+      before,
+      during: ['SET k 100', 'INCRBY k 50', '> EXPIRE k 10'],
+      after: [['TTL k', /^:-1$/], 12_000, ['GET k', /^150$/]],
+    }),
+  ),
   {
     name: 'an increment that survives a DEL keeps its TTL',
     before: ['INCRBY k 5', 'EXPIRE k 900'],

@@ -1,5 +1,5 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
-import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import { MAX_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import type { ByteWriter } from '../../lib/byte-writer.ts';
@@ -162,7 +162,7 @@ export class CounterCodec {
       );
     for (let left = count; left > 0; left--) {
       const { actor, stamp } = this.#dots.readDot(input);
-      const [since, sum] = [this.#dots.readStamp(input), readSum(input)];
+      const [since, sum] = [readSince(input), readSum(input)];
       const replacedStamp = this.#dots.readStamp(input);
       totals.push({ actor, since, sum, stamp, replaced: readSum(input), replacedStamp });
     }
@@ -179,6 +179,13 @@ function readInteger(input: ByteReader, least = 0): number {
   const number = input.f64();
   if (Number.isInteger(number) && number >= least) return number;
   throw new MalformedMessageError(`Cannot read a counter: ${number} is not an integer of at least ${least}`);
+}
+
+/** A timestamp, or half a tick less (`lastingSince`). */
+function readSince(input: ByteReader): Stamp {
+  const since = input.f64();
+  if (Number.isInteger(2 * since) && since >= 0 && since <= MAX_STAMP) return since;
+  throw new MalformedMessageError(`Cannot read a counter: ${since} is not the timestamp of a generation`);
 }
 
 function lengthOf(input: ByteReader): number {

@@ -42,7 +42,7 @@ export interface Lifetimes {
   readonly isNewestAlone: boolean;
   /** Oldest first. */
   readonly ofGenerations: readonly (Lifetime | undefined)[];
-  /** The base and the generations that began up to this timestamp have ended for good; `NO_STAMP` if none has. */
+  /** The base and the generations that began up to this timestamp have ended for good, unless `isLasting`. */
   readonly endedUpTo: Stamp;
   /** The Unix time in milliseconds at which a part of the value expires before the key does; `NEVER` if none will. */
   readonly earlyEndMs: number;
@@ -95,11 +95,37 @@ export function latin1Of(bytes: Uint8Array): string {
   return asBuffer(bytes).toString('latin1');
 }
 
+/**
+ * Names a *lasting* generation, which takes the increments after each `SET` or deletion of a counter. A node that has
+ * missed those writes cannot know that it is in use again, so `endedUpTo` spares it. It begins half a tick before the
+ * write with this timestamp: no other generation has that name, and a flush removes the two together.
+ */
+export function lastingSince(stamp: Stamp): Stamp {
+  return stamp - 0.5;
+}
+
+export function isLasting(since: Stamp): boolean {
+  return !Number.isInteger(since);
+}
+
+/** From the year 2059 on, a timestamp has no bit left for half a tick. */
+const LAST_HALVED_STAMP = 2 ** 52;
+
+/** Whether the generation may take the increments that follow a later `SET` or deletion. */
+export function isReusable(since: Stamp): boolean {
+  return isLasting(since) || since > LAST_HALVED_STAMP;
+}
+
+/** Whether the generation takes the increments that build on the value of this base. */
+export function buildsOn(since: Stamp, base: Dot): boolean {
+  return since === base.stamp || isReusable(since);
+}
+
 /** The timestamp of the first write that a record is built on. @param stamp that of the record's dot. */
 export function oldestStampOf(stamp: Stamp, counter: Counter | undefined): Stamp {
   if (counter === undefined) return stamp;
   let oldest = Math.min(stamp, (counter.base ?? counter.deletion)?.stamp ?? stamp);
-  for (const { since } of counter.totals) oldest = Math.min(oldest, since);
+  for (const { since } of counter.totals) oldest = Math.min(oldest, Math.ceil(since));
   return Math.min(oldest, counter.sketches?.live[0]?.since.stamp ?? oldest);
 }
 

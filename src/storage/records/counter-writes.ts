@@ -1,14 +1,18 @@
 /** What each write, a flush and the passing of time do to a record with a counter (`generations.ts`). */
-import type { ActorIndex, Actors } from '../../cluster/clocks/actors.ts';
+import type { Actors } from '../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { compareDots, type Dot, EMPTY_VECTOR } from '../../cluster/clocks/vector-clock.ts';
 import {
   type ActorTotal,
   addUnits,
+  buildsOn,
+  isLasting,
   isPending,
   isRaise,
+  isReusable,
   joinTotals,
   type Lifetime,
+  lastingSince,
   markOf,
   NO_TTL,
   oldestStampOf,
@@ -57,18 +61,24 @@ export function withIncrement(
   if (held === undefined || (isLive && isSimple)) return withSimpleIncrement(actors, held, update, units);
   const { dot, isFlat } = update;
   const state = asFound(actors, held, update);
-  const { base, target } = targetsOf(actors, state, ({ sketch }) => sketch === undefined, 'newest');
+  const { base, target } = targetsOf(
+    actors,
+    state,
+    ({ sketch, since }, isOnBase) => sketch === undefined && (isFlat || !isOnBase || buildsOn(since, state.base!)),
+    'newest',
+  );
   const wanted = lifetimeOn(actors, state, base && state.expiry);
   const opened = (old: Lifetime | undefined): Lifetime | undefined => {
     const later = laterLifetime(actors, old, wanted);
     return endOf(later) === endOf(wanted) ? later : { dot, atMs: wanted?.atMs ?? NO_TTL, isDropped: false };
   };
-  // Generations that were reset are used again, or each `SET` or `DEL` would add one. Expired parts need a new one.
+  // Generations that were reset get the new lifetime, so that the record needs only one. Expired parts need a new one.
   const reuses = target === undefined && (base !== undefined || partsOf(actors, state).length === 0);
   const reused = state.generations
     .filter(each => reuses && !hasContent(each) && (each.lifetime?.dot.stamp ?? NO_STAMP) < dot.stamp)
     .map(each => ({ ...each, lifetime: opened(each.lifetime) }));
-  const chosen = (target?.generation ?? reused.at(-1))?.since ?? (base === undefined ? dot : state.base!).stamp;
+  const chosen =
+    target?.generation?.since ?? sinceToOpen(state, reused, base === undefined ? undefined : state.base, dot);
   const since = isFlat ? flatSinceOf(held.counter?.totals ?? [], dot) : chosen;
   const before = state.generations.find(each => each.since === since && each.sketch === undefined);
   const lifetime = target === undefined ? opened(before?.lifetime) : target.lifetime;
@@ -80,6 +90,20 @@ export function withIncrement(
   };
   const generations = joinGenerations(actors, state.generations, [...reused, written]);
   return { dot, vector: EMPTY_VECTOR, ...recordOf(actors, { ...state, generations }) };
+}
+
+/**
+ * The generation for an increment that can join no live one. After a `SET` or deletion of a counter it is always the
+ * same lasting one, or each of them would add a generation.
+ *
+ * @param reused the generations that such a write has reset.
+ * @param base undefined unless it has a live value.
+ */
+function sinceToOpen(state: CounterState, reused: readonly Generation[], base: Dot | undefined, dot: Dot): Stamp {
+  const found = reused.findLast(({ since }) => (base === undefined ? isReusable(since) : buildsOn(since, base)));
+  if (found !== undefined) return found.since;
+  const isFirst = reused.length > 0 && !state.generations.some(({ since }) => isLasting(since));
+  return isFirst ? lastingSince((base ?? state.deletion ?? state.base ?? dot).stamp) : (base ?? dot).stamp;
 }
 
 /** The hot path of `withIncrement`, at a third of the cost: for a new key, or a live one whose parts have one expiry. */
@@ -96,7 +120,9 @@ function withSimpleIncrement(
   const lifetimes = old?.lifetimes;
   const since = isFlat
     ? flatSinceOf(before, dot)
-    : sinceToJoin(before, lifetimes ? undefined : dot.actor) || (isOnValue ? base! : dot).stamp;
+    : lifetimes !== undefined
+      ? newestSinceOf(before)
+      : sinceToJoin(before, dot, isOnValue ? base : undefined);
   const totals = addUnits(actors, before, since, dot, units);
   const current = lifetimes === undefined ? totals : totals.filter(total => total.since === since);
   const hasBase = isOnValue && lifetimes === undefined;
@@ -106,13 +132,25 @@ function withSimpleIncrement(
   return { dot, value, vector: EMPTY_VECTOR, expiry: held?.expiry, counter };
 }
 
-/** The generation in which this actor has increments, or else the newest; `NO_STAMP` if there is none. */
-function sinceToJoin(totals: readonly ActorTotal[], actor: ActorIndex | undefined): Stamp {
-  let newest = NO_STAMP;
+/** Of generations with one expiry, the one for this increment. @param base undefined unless it has a value. */
+function sinceToJoin(totals: readonly ActorTotal[], { actor, stamp }: Dot, base: Dot | undefined): Stamp {
+  let preferred = NO_STAMP;
   for (const total of totals) {
-    if (total.actor === actor && isPending(total)) return total.since;
-    if (total.since > newest && !isRaise(total)) newest = total.since;
+    const { since } = total;
+    const isPreferred = base === undefined ? isReusable(since) : buildsOn(since, base);
+    if (total.actor === actor && isPending(total) && (isPreferred || base === undefined)) return since;
+    if (isPreferred && since > preferred && !isRaise(total)) preferred = since;
   }
+  if (preferred !== NO_STAMP) return preferred;
+  const newest = newestSinceOf(totals);
+  if (base === undefined) return newest || stamp;
+  return newest === NO_STAMP ? base.stamp : lastingSince(base.stamp);
+}
+
+/** `NO_STAMP` if there is no generation. */
+function newestSinceOf(totals: readonly ActorTotal[]): Stamp {
+  let newest = NO_STAMP;
+  for (const total of totals) if (total.since > newest && !isRaise(total)) newest = total.since;
   return newest;
 }
 
@@ -149,12 +187,14 @@ export function withRaise(
 function targetsOf(
   actors: Actors,
   state: CounterState,
-  matches: (generation: Generation) => boolean,
+  matches: (generation: Generation, isOnBase: boolean) => boolean,
   prefers: 'oldest' | 'newest',
 ): { readonly base: Part | undefined; readonly target: Part | undefined; readonly isLastToEnd: boolean } {
   const shown = partsOf(actors, state).filter(({ isDropped }) => !isDropped);
   const base = shown.find(({ generation }) => generation === undefined);
-  const matching = shown.filter(({ generation }) => generation !== undefined && matches(generation));
+  const matching = shown.filter(
+    ({ generation }) => generation !== undefined && matches(generation, base !== undefined),
+  );
   const endMs = Math.max(...[...matching, ...(base ? [base] : [])].map(({ lifetime }) => endOf(lifetime)));
   const last = matching.filter(({ lifetime }) => endOf(lifetime) === endMs);
   const target = last.at(prefers === 'oldest' ? 0 : -1);
@@ -164,6 +204,7 @@ function targetsOf(
 /**
  * The state on which an update builds. If the key has expired, the update begins a generation, and the expired parts
  * stay for a concurrent `EXPIRE`. Their predecessors end for good, or each window of a rate limiter would add one.
+ * Those that are lasting are reset instead.
  */
 function asFound(actors: Actors, held: StoredRecord, { dot, wallMs, isFlat }: Update): CounterState {
   let state = stateOf(actors, held);
@@ -173,9 +214,15 @@ function asFound(actors: Actors, held: StoredRecord, { dot, wallMs, isFlat }: Up
   if (endMs > wallMs && (held.value !== undefined || endMs === Number.POSITIVE_INFINITY)) return state;
   // A timestamp below the expiry time, after the clock has stepped back, would not hide the expired parts.
   if (isFlat || !hadEnded(held.expiry, dot.stamp)) return deleted(actors, held, state, held.expiry!.dot);
-  const oldest = Math.min(...partsOf(actors, state).map(({ generation }) => generation?.since ?? state.base!.stamp));
-  const endedUpTo = state.generations.findLast(({ since }) => since < oldest)?.since ?? state.endedUpTo;
-  return { ...dropped(actors, state, endMs), endedUpTo };
+  const expired = partsOf(actors, state).map(({ generation }) => generation?.since ?? state.base!.stamp);
+  const oldest = Math.min(...expired.filter(since => !isLasting(since)));
+  const starts = [state.isOnValue ? state.base!.stamp : NO_STAMP, ...state.generations.map(({ since }) => since)];
+  const endedUpTo = Math.max(state.endedUpTo, ...starts.filter(since => since < oldest && !isLasting(since)));
+  const left = dropped(actors, state, endMs);
+  const generations = left.generations.flatMap(each =>
+    isLasting(each.since) && !expired.includes(each.since) ? reset([each]) : each,
+  );
+  return { ...left, generations, endedUpTo };
 }
 
 /** Observed reset: the generations stay with their lifetimes, for increments that the write has not seen. */

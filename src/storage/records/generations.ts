@@ -12,6 +12,7 @@
  *   one began. That depends on no clock, so a replica that has collected the old parts has the same version.
  * - The key expires with its last part. A part that expires earlier is *dropped* by each replica, like a value.
  * - The expiry of a base with a value also applies to the generations that overlap it, unless they have a later one.
+ *   Increments that build on that value have its expiry even then: the later one was meant for an older value.
  */
 import type { Actors } from '../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
@@ -19,8 +20,10 @@ import { compareDots, type Dot } from '../../cluster/clocks/vector-clock.ts';
 import { unionOf } from '../../protocol/hyperloglog/hyperloglog.ts';
 import {
   type ActorTotal,
+  buildsOn,
   type Counter,
   compareTotals,
+  isLasting,
   isPending,
   isRaise,
   isSameLifetime,
@@ -34,7 +37,7 @@ import { joinSketch, type Sketch } from './hyperloglog-crdt.ts';
 import { compareOptionalDots, DELETED, type Expiry, isSameDot, laterDot, NEVER, type StoredRecord } from './record.ts';
 
 export interface Generation {
-  /** Its name: the timestamp of the write that began it, which is a `SET` or the first update of a missing key. */
+  /** Its name: the timestamp of the `SET` or the first update of a missing key that began it, or `lastingSince`. */
   readonly since: Stamp;
   readonly lifetime: Lifetime | undefined;
   /** Empty if there is a sketch. */
@@ -183,15 +186,15 @@ export function joinStates(actors: Actors, a: CounterState, b: CounterState): Co
   };
 }
 
-/** Removes the base and the whole generations that began up to this timestamp. */
-export function begunAfter(state: CounterState, upTo: Stamp): CounterState {
+/** Removes the base and the whole generations that began up to this timestamp, but for the spared ones. */
+export function begunAfter(state: CounterState, upTo: Stamp, isSpared?: (since: Stamp) => boolean): CounterState {
   if (upTo === NO_STAMP) return state;
   const { base, deletion, generations, raises, evictedUpTo } = state;
   return {
     ...state,
     ...(base !== undefined && base.stamp <= upTo ? NO_BASE : undefined),
     deletion: deletion !== undefined && deletion.stamp > upTo ? deletion : undefined,
-    generations: generations.filter(({ since }) => since > upTo),
+    generations: generations.filter(({ since }) => since > upTo || isSpared?.(since)),
     raises: raises.filter(({ since }) => since > upTo),
     evictedUpTo: evictedUpTo > upTo ? evictedUpTo : NO_STAMP,
   };
@@ -199,7 +202,7 @@ export function begunAfter(state: CounterState, upTo: Stamp): CounterState {
 
 /** The one representation of a state, without what is replaced for good. */
 function canonical(actors: Actors, whole: CounterState): CounterState {
-  const state = begunAfter(whole, whole.endedUpTo);
+  const state = begunAfter(whole, whole.endedUpTo, isLasting);
   const { base, isOnValue, deletion, evictedUpTo } = state;
   const isKept = ({ sketch, since }: Generation): boolean => {
     if (sketch === undefined) return true;
@@ -224,7 +227,8 @@ export function partsOf(actors: Actors, state: CounterState): readonly Part[] {
     const { since, lifetime: own, totals, sketch } = generation;
     if (sketch === undefined) {
       const overlaps = ofBase && !hadEnded(own, base!.stamp) && totals.every(({ stamp }) => !hadEnded(expiry, stamp));
-      const lifetime = overlaps && compareOptionalDots(actors, own?.dot, ofBase.dot) <= 0 ? ofBase : own;
+      const follows = overlaps && (buildsOn(since, base!) || compareOptionalDots(actors, own?.dot, ofBase.dot) <= 0);
+      const lifetime = follows ? ofBase : own;
       if (hasContent(generation)) parts.push({ generation, lifetime, isDropped: lifetime?.isDropped === true });
       continue;
     }

@@ -3,7 +3,7 @@ import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { EMPTY_VECTOR } from '../../cluster/clocks/vector-clock.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { PackedRecords, RecordRef } from '../hash-table/packed-records.ts';
-import { isSameLifetimes } from './counter-crdt.ts';
+import { isLasting, isSameLifetimes } from './counter-crdt.ts';
 import { flattened, withOverwrite } from './counter-writes.ts';
 import { extraBytesOf, type Sketch } from './hyperloglog-crdt.ts';
 import { isIncrementOf, mergeRecords } from './merge-records.ts';
@@ -28,7 +28,7 @@ export class RecordMerger {
   #changed = false;
   #isConflict = false;
   readonly #allowsLifetimes: () => boolean;
-  /** A node that has written `Lifetimes` knew that all members decode them, even if this one does not know yet. */
+  /** A node that has written `Lifetimes` or a lasting generation knew that all members decode them. */
   #hasSeenLifetimes = false;
 
   /** @param allowsLifetimes as for `RecordStore`. */
@@ -45,7 +45,8 @@ export class RecordMerger {
 
   /** Call this with each record that comes from another node or from the disk. */
   observe({ counter }: StoredRecord): void {
-    if (counter?.lifetimes !== undefined) this.#hasSeenLifetimes = true;
+    if (counter === undefined || !this.isFlat) return;
+    this.#hasSeenLifetimes = counter.lifetimes !== undefined || counter.totals.some(({ since }) => isLasting(since));
   }
 
   /** The record in a form that every member can decode. */

@@ -160,6 +160,37 @@ test('no increment is lost on nodes that have missed an EXPIRE', SLOW, async () 
   );
 });
 
+test('the increments after a SET or DEL outlast what a node that has missed it does to older ones', SLOW, async () => {
+  const steps = stepsOf('incr', 'incr', 'expire', 'wait', 'window', 'window', 'set', 'del', 'merge');
+  const aCase = fc.record({ shared: steps, apart: steps, isSet: fc.boolean(), expiresLater: fc.boolean() });
+  await fc.assert(
+    fc.property(aCase, ({ shared, apart, isSet, expiresLater }) => {
+      const stores = new Stores();
+      const play = (kind: (typeof shared)[number][0], i: number, other: number): void => {
+        if (kind === 'incr' || kind === 'window') stores.incr(i);
+        if (kind === 'expire' || kind === 'window') stores.expire(i, 5 * STEP_MS);
+        if (kind === 'wait' || kind === 'window') stores.nowMs += 10 * STEP_MS;
+        if (kind === 'set' || kind === 'del') stores.set(i, kind === 'set' ? '5' : undefined);
+        if (kind === 'merge') stores.merge(i, other);
+      };
+      for (const step of shared.slice(0, 12)) play(...step);
+      stores.converge();
+      for (const [kind] of apart.slice(0, 12)) play(kind, 2, 2);
+      // Node 2 leaves no increments that could count.
+      stores.set(2, undefined);
+      stores.set(0, isSet ? '100' : undefined);
+      stores.incr(0);
+      stores.merge(1, 0);
+      stores.incr(1);
+      if (isSet && expiresLater) stores.expire(2, STEP_MS);
+      stores.converge();
+      stores.nowMs += 1_000;
+      expect(stores.converge()).toBe(isSet ? 102 : 2);
+    }),
+    RUNS,
+  );
+});
+
 test('a key that is deleted, set or expires again and again keeps few generations', SLOW, async () => {
   await fc.assert(
     fc.property(fc.array(fc.constantFrom('incr', 'del', 'set', 'expire', 'wait', 'evict'), { maxLength: 8 }), cycle => {
