@@ -38,7 +38,7 @@ import {
 } from './generations.ts';
 import { raisedAbove, sketchOf } from './hyperloglog-crdt.ts';
 import { mergeRecords } from './merge-records.ts';
-import { baseOf, DELETED, type Expiry, laterDot, type StoredRecord } from './record.ts';
+import { baseOf, compareOptionalDots, DELETED, type Expiry, laterDot, type StoredRecord } from './record.ts';
 
 /** An increment, or an addition to a HyperLogLog. */
 export interface Update {
@@ -324,11 +324,21 @@ export function afterFlush(actors: Actors, record: StoredRecord, flushedUpTo: St
 }
 
 /**
+ * Whether `flattened` changes the record. In 0.8.0 an expiry belongs to the base, so it cannot be older than a deletion.
+ * Given one that is, 0.8.0 would keep it in each merge, while the other members discard it.
+ */
+export function needsFlattening(actors: Actors, { counter, expiry }: StoredRecord): boolean {
+  if (counter === undefined) return false;
+  if (counter.lifetimes !== undefined) return true;
+  return expiry !== undefined && compareOptionalDots(actors, expiry.dot, counter.deletion ?? counter.base) < 0;
+}
+
+/**
  * The record as 0.8.0 can decode it: one expiry for all parts, and one total for each actor. What is no longer current
  * is deleted, so a missed `EXPIRE` cannot bring it back.
  */
 export function flattened(actors: Actors, record: StoredRecord): StoredRecord {
-  if (record.counter?.lifetimes === undefined) return record;
+  if (!needsFlattening(actors, record)) return record;
   const state = stateOf(actors, record);
   const current = new Set(partsOf(actors, state).map(({ generation }) => generation));
   const isOnValue = current.has(undefined);
@@ -338,7 +348,7 @@ export function flattened(actors: Actors, record: StoredRecord): StoredRecord {
   const first = lifetimeOn(actors, { base: state.base, deletion, isOnValue }, isOnValue ? state.expiry : undefined);
   const later = (a: Lifetime | undefined, b: Generation | undefined) => laterLifetime(actors, a, b?.lifetime);
   const lifetime = isOnValue ? first : [...current].reduce(later, first);
-  const newest = new Map(record.counter.totals.map(({ actor, since }) => [actor, since]));
+  const newest = new Map(record.counter!.totals.map(({ actor, since }) => [actor, since]));
   const isNewest = ({ actor, since }: ActorTotal): boolean => newest.get(actor) === since;
   const generations = state.generations
     .map(each => ({ ...each, lifetime, totals: current.has(each) ? each.totals : replaceAll(each.totals) }))

@@ -4,7 +4,7 @@ import { EMPTY_VECTOR } from '../../cluster/clocks/vector-clock.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { PackedRecords, RecordRef } from '../hash-table/packed-records.ts';
 import { isLasting, isSameLifetimes } from './counter-crdt.ts';
-import { flattened, withOverwrite } from './counter-writes.ts';
+import { flattened, needsFlattening, withOverwrite } from './counter-writes.ts';
 import { extraBytesOf, type Sketch } from './hyperloglog-crdt.ts';
 import { isIncrementOf, mergeRecords } from './merge-records.ts';
 import { baseOf, compareOptionalDots, DELETED, isSameDot, type StoredRecord } from './record.ts';
@@ -51,7 +51,7 @@ export class RecordMerger {
 
   /** The record in a form that every member can decode. */
   decodable(record: StoredRecord): StoredRecord {
-    return record.counter?.lifetimes !== undefined && this.isFlat ? flattened(this.#actors, record) : record;
+    return needsFlattening(this.#actors, record) && this.isFlat ? flattened(this.#actors, record) : record;
   }
 
   /** Compares the record's dot with the given one: negative if it is lower, 0 if equal, positive if higher. */

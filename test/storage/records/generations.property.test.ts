@@ -9,7 +9,7 @@ import { NO_RECORD, RecordStore } from '../../../src/storage/record-store.ts';
 import { afterFlush } from '../../../src/storage/records/counter-writes.ts';
 import { recordOf, stateOf } from '../../../src/storage/records/generations.ts';
 import { mergeRecords } from '../../../src/storage/records/merge-records.ts';
-import { DELETED, NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
+import { compareOptionalDots, DELETED, NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
 import { isLong, SLOW } from '../../support/long.ts';
 import { someActors } from './records.ts';
 
@@ -20,7 +20,11 @@ const STEP_MS = 10;
 /** Three stores with one key, and a clock that advances with each write. */
 class Stores {
   readonly actors = someActors();
-  readonly stores = [0, 1, 2].map(() => new RecordStore({ actors: this.actors, hashKey: [1, 2] }));
+  /** Whether a member runs 0.8.0. */
+  isFlat = false;
+  readonly stores = [0, 1, 2].map(
+    () => new RecordStore({ actors: this.actors, hashKey: [1, 2], allowsLifetimes: () => !this.isFlat }),
+  );
   readonly at = [slotOf(KEY), this.stores[0]!.hashOf(KEY), KEY] as const;
   readonly codec = new RecordCodec(this.actors);
   nowMs = wallMsOf(0);
@@ -85,7 +89,8 @@ class Stores {
     const bytes = Buffer.concat([this.encode(from), record.value ?? Buffer.of()]);
     const [held, sent] = [this.record(to), afterFlush(this.actors, record, this.stores[to]!.flushedUpTo)];
     this.stores[to]!.merge(...this.at, this.codec.readToEnd(readerOf(bytes)));
-    if (held && sent) expect(this.record(to)!.counter).toEqual(mergeRecords(this.actors, held, sent).counter);
+    if (held && sent && !this.isFlat)
+      expect(this.record(to)!.counter).toEqual(mergeRecords(this.actors, held, sent).counter);
   }
 
   /** @returns the value that all stores have after they have met. */
@@ -208,6 +213,49 @@ test('a key that is deleted, set or expires again and again keeps few generation
       if (record !== undefined) expect(stateOf(stores.actors, record).generations.length).toBeLessThanOrEqual(3);
     }),
     { numRuns: RUNS.numRuns / 4 },
+  );
+});
+
+/** 0.8.0 decodes neither lifetimes nor lasting generations, and discards an expiry with the base or deletion that it precedes. */
+function expectFormOf080({ actors }: Stores, record: StoredRecord | undefined): void {
+  if (record?.counter === undefined) return;
+  const { base, deletion, totals, lifetimes } = record.counter;
+  expect(lifetimes).toBeUndefined();
+  expect(totals.filter(({ since }) => !Number.isInteger(since))).toEqual([]);
+  for (const dot of record.expiry === undefined ? [] : [base, deletion])
+    expect(compareOptionalDots(actors, record.expiry!.dot, dot)).toBeGreaterThanOrEqual(0);
+}
+
+test.each(['DEL', 'eviction'])('beside 0.8.0, an increment that survives a %s has no older expiry', kind => {
+  const stores = new Stores();
+  stores.isFlat = true;
+  stores.set(0, '0', 45_000);
+  stores.converge();
+  if (kind === 'DEL') stores.set(1, undefined);
+  else stores.evict(1);
+  stores.incr(0);
+  stores.merge(1, 0);
+  expectFormOf080(stores, stores.record(1));
+  expect(stores.converge()).toBe(1);
+});
+
+test('beside 0.8.0, stores hold only records that it could have written, and converge', SLOW, async () => {
+  const steps = stepsOf('incr', 'incr', 'merge', 'merge', 'merge', 'expire', 'del', 'evict', 'set');
+  await fc.assert(
+    fc.property(steps, all => {
+      const stores = new Stores();
+      stores.isFlat = true;
+      for (const [kind, i, other] of all) {
+        if (kind === 'merge') stores.merge(i, other);
+        else if (kind === 'expire') stores.expire(i, 45_000);
+        else if (kind === 'set') stores.set(i, '5', other === 0 ? undefined : 45_000);
+        else if (kind === 'del') stores.set(i, undefined);
+        else stores[kind](i);
+        expectFormOf080(stores, stores.record(i));
+      }
+      stores.converge();
+    }),
+    RUNS,
   );
 });
 
