@@ -13,8 +13,8 @@ interface Scenario {
   readonly before?: readonly string[];
   /** Commands of the majority, with `>` of the node that is cut off, and pauses in milliseconds. */
   readonly during: readonly (string | number)[];
-  /** Commands with their replies on all nodes after the partition, and pauses. */
-  readonly after: readonly (readonly [line: string, reply: RegExp] | number)[];
+  /** Commands with their replies on all nodes after the partition, commands of one node, and pauses. */
+  readonly after: readonly (readonly [line: string, reply: RegExp] | string | number)[];
   /** Plants a bug that the scenario must catch. */
   readonly bug?: () => void;
 }
@@ -24,7 +24,30 @@ const LONG_TTL = /^:8\d\d$/;
 /** The node that is cut off begins two more windows of a rate limiter, which ends the first one for good. */
 const TWO_WINDOWS = [2_000, '> INCR k', '> EXPIRE k 1', 1_500, '> INCR k', '> EXPIRE k 1', 1_500];
 
+/** Writes that leave parts with and without a TTL, the read that shows both, and commands that remove the TTL. */
+const PARTLY_EXPIRING = [
+  {
+    during: ['INCRBY k 50', 'EXPIRE k 15', '> INCR k'],
+    read: ['GET k', /^51$/],
+    lines: [
+      'PERSIST k',
+      'GETEX k PERSIST',
+      'EVAL redis.call([[persist]],KEYS[1]) 1 k',
+      'EVAL redis.call([[getex]],KEYS[1],[[persist]]) 1 k',
+    ],
+  },
+  { during: ['PFADD k a b c d', 'EXPIRE k 15', '> PFADD k z'], read: ['PFCOUNT k', /^:5$/], lines: ['PERSIST k'] },
+  {
+    during: ['HINCRBY k f 50', 'HEXPIRE k 15 FIELDS 1 f', '> HINCRBY k f 1'],
+    read: ['HGET k f', /^51$/],
+    lines: ['HPERSIST k FIELDS 1 f', 'HGETEX k PERSIST FIELDS 1 f'],
+  },
+] as const;
+
 const SCENARIOS: readonly Scenario[] = [
+  ...PARTLY_EXPIRING.flatMap(({ during, read, lines }) =>
+    lines.map(line => ({ name: `${line} saves all parts of ${read[0]}`, during, after: [read, line, 20_000, read] })),
+  ),
   ...[
     { overwrite: 'SET k 100', value: /^150$/, ttl: /^:-1$/ },
     { overwrite: 'SET k 100 EX 900', value: /^150$/, ttl: LONG_TTL },
@@ -144,6 +167,7 @@ function run({ before = [], during, after }: Scenario, db: number): void {
   });
   for (const step of after) {
     if (typeof step === 'number') nodes.advance(step);
+    else if (typeof step === 'string') nodes.at('n1', db).call(step);
     else for (const reply of nodes.replies(db, step[0])) expect(reply, step[0]).toMatch(step[1]);
   }
   nodes.advance(1_000);

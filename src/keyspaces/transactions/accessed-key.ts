@@ -10,6 +10,7 @@ import { idOfName, NO_VALUE, nameOf } from '../crdt/field-names.ts';
 import type { KeyState } from '../crdt/field-records.ts';
 import { KeyEdits } from '../crdt/key-edits.ts';
 import { MAX_FIELDS } from '../crdt/limits.ts';
+import type { AskedExpiry } from './hidden-expiries.ts';
 import { StringHistory } from './string-changes.ts';
 
 /** A command on named fields loads the whole collection only up to this size. */
@@ -37,6 +38,7 @@ export class AccessedKey {
   readonly history = new StringHistory();
   /** The names that `HDEL`, `SREM` or `ZREM` was given, whether or not they existed. */
   readonly removedNames: Buffer[] = [];
+  readonly askedExpiries: AskedExpiry[] = [];
   /** Whether a command that writes has named the key, so that the cache may no longer match the records. */
   mayHaveChanged = false;
   /** Whether a command may have overwritten or deleted the key as such. Removing all fields, as `SPOP` may, is neither. */

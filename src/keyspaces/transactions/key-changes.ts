@@ -9,6 +9,7 @@ import { observedDeletions } from '../crdt/observed-fields.ts';
 import { deletionOf, type RecordChange } from '../crdt/record-changes.ts';
 import type { AccessedKey } from './accessed-key.ts';
 import type { Rules } from './effect.ts';
+import { withHiddenExpiries } from './hidden-expiries.ts';
 
 /**
  * Compares what a transaction has left of a key with what its records hold.
@@ -19,7 +20,7 @@ import type { Rules } from './effect.ts';
 export function changesOfKey(accessed: AccessedKey, lastStamp: Stamp, rules: Rules): readonly RecordChange[] | string {
   const changes = differenceOf(accessed, lastStamp, rules);
   if (typeof changes === 'string') return changes;
-  const all = rules.deletesMissingFields ? withMissingFields(accessed, changes) : changes;
+  const all = withHiddenExpiries(accessed, rules.deletesMissingFields ? withMissingFields(accessed, changes) : changes);
   if (!rules.repeatsDeletions || !accessed.history.isDeleted) return all;
   return [...accessed.collections.records.deletedOf(accessed.state.key).map(deletionOf), ...all];
 }

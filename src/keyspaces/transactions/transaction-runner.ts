@@ -40,6 +40,7 @@ import type { TransactionHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import type { AccessedKey } from './accessed-key.ts';
 import { argumentsOf, followUpsOf, withFollowUps } from './follow-ups.ts';
+import { noteAskedExpiries } from './hidden-expiries.ts';
 import { MAX_STEPS, TOO_MANY_KEYS, TOO_MANY_STEPS, TOO_MUCH_WORK } from './limit-errors.ts';
 import type { Publication } from './publisher.ts';
 
@@ -413,6 +414,7 @@ export class TransactionRunner implements ChangeListener {
     accessed.mayHaveChanged = true;
     accessed.mayBeOverwritten ||= !changesOnlyFields(call);
     accessed.history.willRun(command, found);
+    noteAskedExpiries(accessed, call);
     for (const field of namesDeletedBy(call) ?? [])
       if (found === undefined || found.type === typeOfName(field)) accessed.removedNames.push(field);
   }

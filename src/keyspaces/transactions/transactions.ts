@@ -20,6 +20,7 @@ import {
   asOf,
   conditionHolds,
   isCommutative,
+  isPersist,
   refusalOf,
   resolveExpiry,
   setsFirstTtl,
@@ -184,6 +185,8 @@ export class Transactions {
     const outcome = { status: 'written', applied, before: copy } as const;
     const isDeletion = mutation.kind === 'delete';
     if (before === undefined && !hasFields && setsFirstTtl(mutation) && this.#replica.store.awaitsExpiry(key, wallMs))
+      return plainEffect(outcome, [{ key, mutation }]);
+    if (!applied && isPersist(mutation) && this.#replica.store.awaitsPersist(key, wallMs))
       return plainEffect(outcome, [{ key, mutation }]);
     if (!applied && !(isDeletion && rules.deletesMissingKeys)) return plainEffect(outcome);
     const repeats = hasFields && isDeletion && rules.repeatsDeletions;

@@ -115,6 +115,10 @@ export function conditionHolds(mutation: Mutation, before: LiveValue | undefined
   return true;
 }
 
+export function isPersist(mutation: Mutation): boolean {
+  return mutation.kind === 'expire' && mutation.atMs === NEVER;
+}
+
 /** Whether it is an `EXPIRE` that applies to a key without a TTL. */
 export function setsFirstTtl(mutation: Mutation): boolean {
   return mutation.kind === 'expire' && mutation.atMs > NEVER && expiryConditionHolds(mutation, NEVER);
