@@ -6,7 +6,9 @@ import type { RecordKey } from '../../keyspaces/record-table.ts';
 import { clientKeyOf, fieldKeyOf, isFieldKey } from '../../lib/field-key.ts';
 import { RecordStore } from '../../storage/record-store.ts';
 import { ConflictJournal } from '../../storage/records/conflict-journal.ts';
-import { NEVER } from '../../storage/records/record.ts';
+import { withoutExpired } from '../../storage/records/counter-writes.ts';
+import { endOf } from '../../storage/records/generations.ts';
+import { NEVER, type StoredRecord } from '../../storage/records/record.ts';
 import type { CrdtType } from '../../storage/records/value-type.ts';
 import { type BackupKey, keyOfRecord } from './backup-key.ts';
 import type { MergedRecord, MergedRecords } from './merged-records.ts';
@@ -38,13 +40,21 @@ export class MergedKeys {
         yield* this.#take(open);
         open = undefined;
       }
-      const { db, slot, key, record } = merged;
+      const { db, slot, key } = merged;
+      const record = this.#withoutExpiredParts(merged.record, Date.now());
       if (isFieldKey(key)) {
         open ??= { db, slot, key: clientKeyOf(key) };
         if (record.value !== undefined) this.#store.merge(slot, this.#store.hashOf(key), key, record);
       } else yield keyOfRecord(merged, record, Date.now());
     }
     if (open !== undefined) yield* this.#take(open);
+  }
+
+  /** A backup has the parts of a counter that had not expired then, and the record's expiry is only that of the last. */
+  #withoutExpiredParts(record: StoredRecord, nowMs: number): StoredRecord {
+    const earlyEndMs = record.counter?.lifetimes?.earlyEndMs ?? NEVER;
+    const hasExpiredParts = earlyEndMs !== NEVER && earlyEndMs <= nowMs && endOf(record.expiry) > nowMs;
+    return hasExpiredParts ? withoutExpired(this.#records.actors, record, nowMs) : record;
   }
 
   /** Drains the store. @returns the collection, unless the key's own record represents the key. */

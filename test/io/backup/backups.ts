@@ -21,7 +21,7 @@ import { NodeTable, type StoredKeyspace } from '../../../src/node/persistence/no
 import { OLDEST_PROPOSED_VERSION } from '../../../src/protocol/redis/log-version.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { unitsIn } from '../../../src/storage/records/counter-crdt.ts';
-import { withIncrement } from '../../../src/storage/records/counter-writes.ts';
+import { withExpiry, withIncrement } from '../../../src/storage/records/counter-writes.ts';
 import { NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
 import { testMachine } from '../../keyspaces/strong/test-machine.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
@@ -155,8 +155,12 @@ function writeShard(disk: Disk, actors: Actors, { id, map, nodeMap, keys }: Shar
 
 export function recordOf(actors: Actors, { stamp, actor = 'n1.00', value, expiryAtMs, adds }: Version): StoredRecord {
   const dot = { actor: actors.intern(actor), stamp };
-  if (adds !== undefined)
-    return withIncrement(actors, undefined, { dot, wallMs: 0, isFlat: false }, unitsIn(Buffer.from(String(adds)))!);
+  if (adds !== undefined) {
+    const update = { dot, wallMs: 0, isFlat: false };
+    const counted = withIncrement(actors, undefined, update, unitsIn(Buffer.from(String(adds)))!);
+    if (expiryAtMs === undefined) return counted;
+    return withExpiry(actors, counted, { dot: { ...dot, stamp: stamp + 1 }, atMs: expiryAtMs });
+  }
   return {
     dot,
     value: value === undefined ? undefined : Buffer.from(value, 'latin1'),

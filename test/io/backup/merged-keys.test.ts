@@ -61,6 +61,28 @@ async function keysOf(...backups: readonly (readonly Version[])[]): Promise<read
   return read(...paths);
 }
 
+describe.each([
+  { kind: 'string', name: {}, shown: 'string ' },
+  { kind: 'field', name: { name: nameOf('hash', Buffer.from('f')) }, shown: 'hash f,' },
+])('a counter in a $kind whose parts have different TTLs', ({ name, shown }) => {
+  const part = (actor: string, ms: number, adds: number): Version => ({
+    db: 0,
+    key: 'k',
+    ...name,
+    actor,
+    stamp: at(ms),
+    adds,
+  });
+
+  it.each([
+    { what: 'lacks a part that has expired', expiryAtMs: PAST_MS + 1_000, value: 1 },
+    { what: 'has a live part for as long as the last', expiryAtMs: FAR_MS, value: 51 },
+  ])('$what', async ({ expiryAtMs, value }) => {
+    const keys = await keysOf([{ ...part('n1.00', 1, 50), expiryAtMs }], [part('n2.00', 2, 1)]);
+    expect(keys).toEqual([`0/k ${shown}${value}`]);
+  });
+});
+
 describe('a collection in several backups', () => {
   it('has the fields of all, the later value of each, and no field that one has deleted', async () => {
     const gone = field('hash', 'gone', 1);
