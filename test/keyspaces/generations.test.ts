@@ -117,6 +117,17 @@ const SCENARIOS: readonly Scenario[] = [
     ],
     bug: () => plant(RecordStore.prototype, 'awaitsExpiry', { value: () => false }),
   },
+  ...[[], ['HSET k other 1']].map(
+    (others): Scenario => ({
+      name: `an HEXPIRE that an HDEL has overtaken applies to the surviving increments, beside ${others.length} fields`,
+      before: [...others, 'HINCRBY k f 1'],
+      during: ['> HINCRBY k f 1', 'HDEL k f', 'HEXPIRE k 900 FIELDS 1 f'],
+      after: [
+        ['HGET k f', /^1$/],
+        ['HTTL k FIELDS 1 f', LONG_TTL],
+      ],
+    }),
+  ),
   {
     name: 'a flush takes what another node adds to the flushed generation',
     before: ['INCRBY k 5', 'EXPIRE k 900'],
@@ -221,4 +232,13 @@ it.each([0, 1, 2])('An EXPIRE of a deleted counter in database %i replies 0, and
   expect(lines.map(line => client.call(line)).join(' ')).toBe(':1 :1 :0 :0 :1 :-1');
   nodes.advance(1_000);
   expect(nodes.replies(db, 'TTL k')).toEqual([':-1']);
+});
+
+it.each([0, 1, 2])('An HEXPIRE of a deleted counter in database %i replies -2, and gives the next one no TTL', db => {
+  const nodes = new CrdtNodes();
+  const client = nodes.at('n1', db);
+  const lines = ['HINCRBY k f 1', 'HDEL k f', 'HEXPIRE k 900 FIELDS 1 f', 'EXISTS k', 'HINCRBY k f 1', 'HLEN k'];
+  expect(lines.map(line => client.call(line)).join(' ')).toBe(':1 :1 *1 :-2 :0 :1 :1');
+  nodes.advance(1_000);
+  expect(nodes.replies(db, 'HTTL k FIELDS 1 f')).toEqual([':-1']);
 });

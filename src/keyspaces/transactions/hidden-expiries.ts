@@ -3,16 +3,31 @@
  * needs the write (`storage/records/generations.ts`). The reply stays that of the command.
  */
 import { isKeyword } from '../../commands/core/arguments.ts';
+import { TIME_UNITS, type TimeUnit } from '../../commands/core/expiry-time.ts';
 import type { Call } from '../../commands/core/key-operation.ts';
-import { type FieldList, parseAccessOptions, parseOnlyFields } from '../../commands/hashes/field-arguments.ts';
+import {
+  type FieldList,
+  parseAccessOptions,
+  parseExpireOptions,
+  parseFieldExpiry,
+  parseOnlyFields,
+} from '../../commands/hashes/field-arguments.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { isCommutative } from '../../storage/operations/mutation.ts';
+import { plainMs } from '../../storage/records/deadline.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { idOfName, nameOf } from '../crdt/field-names.ts';
 import { MAX_COLLECTION_KEY_BYTES, MAX_FIELD_BYTES } from '../crdt/limits.ts';
 import type { RecordChange } from '../crdt/record-changes.ts';
 import type { AccessedKey } from './accessed-key.ts';
+
+const FIELD_EXPIRY_UNITS = new Map<string | undefined, TimeUnit>([
+  ['hexpire', TIME_UNITS.ex],
+  ['hpexpire', TIME_UNITS.px],
+  ['hexpireat', TIME_UNITS.exat],
+  ['hpexpireat', TIME_UNITS.pxat],
+]);
 
 /** The expiry that a command has asked for. */
 export interface AskedExpiry {
@@ -47,7 +62,11 @@ function askedOfFields({ command, args }: Call, nowMs: number): (FieldList & { r
       const options = parseAccessOptions(args, name, nowMs);
       return options.expiry === 'persist' ? { ...options, atMs: NEVER } : undefined;
     }
-    return undefined;
+    const unit = FIELD_EXPIRY_UNITS.get(name);
+    if (unit === undefined) return undefined;
+    const options = parseExpireOptions(args);
+    if (options.condition === 'xx' || options.condition === 'gt') return undefined;
+    return { ...options, atMs: plainMs(parseFieldExpiry(args[2]!, unit, nowMs, name!)) };
   } catch (error) {
     if (error instanceof CommandError) return undefined;
     throw error;
@@ -62,7 +81,10 @@ export function withHiddenExpiries(accessed: AccessedKey, changes: readonly Reco
   const added = new Map<string, RecordChange>();
   for (const { key, atMs } of accessed.askedExpiries) {
     const last = changed.get(idOfName(key));
-    const isNeeded = (last === undefined || isCommutative(last)) && store.awaitsPersist(key, accessed.wallMs);
+    const isNeeded =
+      atMs === NEVER
+        ? (last === undefined || isCommutative(last)) && store.awaitsPersist(key, accessed.wallMs)
+        : last === undefined && store.awaitsExpiry(key, accessed.state.nowMs);
     if (isNeeded) added.set(idOfName(key), { key, mutation: { kind: 'expire', atMs, condition: 'always' } });
   }
   return [...changes, ...added.values()];
