@@ -13,15 +13,64 @@ interface Scenario {
   readonly before?: readonly string[];
   /** Commands of the majority, with `>` of the node that is cut off, and pauses in milliseconds. */
   readonly during: readonly (string | number)[];
-  /** Commands with their replies on all nodes after the partition, and pauses. */
-  readonly after: readonly (readonly [line: string, reply: RegExp] | number)[];
+  /** Commands with their replies on all nodes after the partition, commands of one node, and pauses. */
+  readonly after: readonly (readonly [line: string, reply: RegExp] | string | number)[];
   /** Plants a bug that the scenario must catch. */
   readonly bug?: () => void;
 }
 
 const LONG_TTL = /^:8\d\d$/;
 
+/** The node that is cut off begins two more windows of a rate limiter, which ends the first one for good. */
+const TWO_WINDOWS = [2_000, '> INCR k', '> EXPIRE k 1', 1_500, '> INCR k', '> EXPIRE k 1', 1_500];
+
+/** Writes that leave parts with and without a TTL, the read that shows both, and commands that remove the TTL. */
+const PARTLY_EXPIRING = [
+  {
+    during: ['INCRBY k 50', 'EXPIRE k 15', '> INCR k'],
+    read: ['GET k', /^51$/],
+    lines: [
+      'PERSIST k',
+      'GETEX k PERSIST',
+      'EVAL redis.call([[persist]],KEYS[1]) 1 k',
+      'EVAL redis.call([[getex]],KEYS[1],[[persist]]) 1 k',
+    ],
+  },
+  { during: ['PFADD k a b c d', 'EXPIRE k 15', '> PFADD k z'], read: ['PFCOUNT k', /^:5$/], lines: ['PERSIST k'] },
+  {
+    during: ['HINCRBY k f 50', 'HEXPIRE k 15 FIELDS 1 f', '> HINCRBY k f 1'],
+    read: ['HGET k f', /^51$/],
+    lines: ['HPERSIST k FIELDS 1 f', 'HGETEX k PERSIST FIELDS 1 f'],
+  },
+] as const;
+
 const SCENARIOS: readonly Scenario[] = [
+  ...PARTLY_EXPIRING.flatMap(({ during, read, lines }) =>
+    lines.map(line => ({ name: `${line} saves all parts of ${read[0]}`, during, after: [read, line, 20_000, read] })),
+  ),
+  ...[
+    { overwrite: 'SET k 100', value: /^150$/, ttl: /^:-1$/ },
+    { overwrite: 'SET k 100 EX 900', value: /^150$/, ttl: LONG_TTL },
+    { overwrite: 'DEL k', value: /^50$/, ttl: /^:-1$/ },
+  ].map(
+    ({ overwrite, value, ttl }): Scenario => ({
+      name: `the end of an old window spares the increments after ${overwrite}`,
+      before: ['INCR k', 'EXPIRE k 4'],
+      during: ['EXPIRE k 60', ...TWO_WINDOWS, overwrite, 'INCRBY k 50'],
+      after: [
+        ['GET k', value],
+        ['TTL k', ttl],
+      ],
+    }),
+  ),
+  ...[['INCR k'], ['INCR k', 'SET k 1', 'INCR k']].map(
+    (before): Scenario => ({
+      name: `an EXPIRE that has missed a SET spares the increments after it (${before})`,
+      before,
+      during: ['SET k 100', 'INCRBY k 50', '> EXPIRE k 10'],
+      after: [['TTL k', /^:-1$/], 12_000, ['GET k', /^150$/]],
+    }),
+  ),
   {
     name: 'an increment that survives a DEL keeps its TTL',
     before: ['INCRBY k 5', 'EXPIRE k 900'],
@@ -68,6 +117,17 @@ const SCENARIOS: readonly Scenario[] = [
     ],
     bug: () => plant(RecordStore.prototype, 'awaitsExpiry', { value: () => false }),
   },
+  ...[[], ['HSET k other 1']].map(
+    (others): Scenario => ({
+      name: `an HEXPIRE that an HDEL has overtaken applies to the surviving increments, beside ${others.length} fields`,
+      before: [...others, 'HINCRBY k f 1'],
+      during: ['> HINCRBY k f 1', 'HDEL k f', 'HEXPIRE k 900 FIELDS 1 f'],
+      after: [
+        ['HGET k f', /^1$/],
+        ['HTTL k FIELDS 1 f', LONG_TTL],
+      ],
+    }),
+  ),
   {
     name: 'a flush takes what another node adds to the flushed generation',
     before: ['INCRBY k 5', 'EXPIRE k 900'],
@@ -118,6 +178,7 @@ function run({ before = [], during, after }: Scenario, db: number): void {
   });
   for (const step of after) {
     if (typeof step === 'number') nodes.advance(step);
+    else if (typeof step === 'string') nodes.at('n1', db).call(step);
     else for (const reply of nodes.replies(db, step[0])) expect(reply, step[0]).toMatch(step[1]);
   }
   nodes.advance(1_000);
@@ -171,4 +232,13 @@ it.each([0, 1, 2])('An EXPIRE of a deleted counter in database %i replies 0, and
   expect(lines.map(line => client.call(line)).join(' ')).toBe(':1 :1 :0 :0 :1 :-1');
   nodes.advance(1_000);
   expect(nodes.replies(db, 'TTL k')).toEqual([':-1']);
+});
+
+it.each([0, 1, 2])('An HEXPIRE of a deleted counter in database %i replies -2, and gives the next one no TTL', db => {
+  const nodes = new CrdtNodes();
+  const client = nodes.at('n1', db);
+  const lines = ['HINCRBY k f 1', 'HDEL k f', 'HEXPIRE k 900 FIELDS 1 f', 'EXISTS k', 'HINCRBY k f 1', 'HLEN k'];
+  expect(lines.map(line => client.call(line)).join(' ')).toBe(':1 :1 *1 :-2 :0 :1 :1');
+  nodes.advance(1_000);
+  expect(nodes.replies(db, 'HTTL k FIELDS 1 f')).toEqual([':-1']);
 });
