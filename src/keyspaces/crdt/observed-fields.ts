@@ -7,12 +7,13 @@
  *     100      HINCRBY 3     3
  *     100      HSET 7        7
  */
+import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { ByteReader } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { afterFlush, withDeletionOf } from '../../storage/records/counter-writes.ts';
-import { DELETED, type StoredRecord } from '../../storage/records/record.ts';
+import { DELETED, dotsOf, type StoredRecord } from '../../storage/records/record.ts';
 import { stampOf } from '../../storage/records/versions.ts';
 import { RecordCodec } from '../wire/record-codec.ts';
 import { idOfName } from './field-names.ts';
@@ -59,11 +60,16 @@ export function observedDeletion(
 ): { readonly change: RecordChange; readonly left: StoredRecord } | undefined {
   const { actors, flushedUpTo } = records.store;
   const held = records.recordOf(key, name);
-  if (held === undefined || (observed.value !== undefined && stampOf(held) < stampOf(observed))) return undefined;
+  if (held === undefined || lastStampOf(held) < lastStampOf(observed)) return undefined;
   if (afterFlush(actors, observed, flushedUpTo) !== observed) return undefined;
-  const dot = { actor: held.dot.actor, stamp: stampOf(held) + 1 };
+  const dot = { actor: held.dot.actor, stamp: lastStampOf(held) + 1 };
   const left = withDeletionOf(actors, held, observed, dot);
   if (stampOf(left) !== dot.stamp) return undefined;
   const mutation = { kind: 'expire', atMs: DELETED, condition: 'always', observed } as const;
   return { change: { key: fieldKeyOf(key, name), mutation }, left };
+}
+
+/** Unlike `stampOf`, it includes a deletion that a concurrent increment has survived. */
+function lastStampOf(record: StoredRecord): Stamp {
+  return Math.max(...dotsOf(record).map(({ stamp }) => stamp));
 }

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Transaction } from '../../../src/commands/core/key-operation.ts';
 import { Transactions } from '../../../src/keyspaces/transactions/transactions.ts';
+import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { plant } from '../../support/plant.ts';
 import { defaultNodes, ownersOf } from '../transactions/transaction-nodes.ts';
 import type { CrdtNodes } from './crdt-nodes.ts';
@@ -56,4 +57,19 @@ describe.each([0, 1, 2])('RENAME across slots in database %i', db => {
     beforeFollowUp(nodes, db, ['SET a text']);
     expect(client.pipeline(['RENAME a b', 'GET a', 'HGET b f'])).toBe('+OK $4 text $1 1');
   });
+});
+
+it.each([1, 2, 3, 4])('RENAME in a mirror drains each increment of other nodes once, seed %i', seed => {
+  const [nodes, random] = [defaultNodes(), new SeededRandom(seed)];
+  const [job, ...writers] = ['n1', 'n2', 'n3'].map(name => nodes.at(name, 2));
+  const countIn = (key: string): number => Number(job!.ask(`HGET ${key} f`) ?? 0);
+  let [sent, drained] = [0, 0];
+  for (let round = 0; round < 60; round++) {
+    for (; random.uint32() % 3 > 0; sent++) writers[random.uint32() % 2]!.call('HINCRBY a f 1');
+    nodes.advance(20 * (random.uint32() % 5));
+    job!.pipeline(['HINCRBY a g 1', `RENAME a b${round}`]);
+    drained += countIn(`b${round}`);
+  }
+  nodes.advance(2_000);
+  expect(drained + countIn('a')).toBe(sent);
 });
