@@ -24,7 +24,9 @@ import type { RecordChange } from './record-changes.ts';
 export const VERSIONS = Buffer.from('versions');
 
 /** For each field that has not expired: the `idOfName` of its name, and its record without the value. */
-export function observedFieldsOf(records: FieldRecords, { key, visible }: KeyState): Buffer {
+export function observedFieldsOf(records: FieldRecords, { key, stats, visible }: KeyState): Buffer {
+  // The key may be too long to have fields.
+  if (stats === undefined) return NO_BYTES;
   const [out, codec] = [new ByteWriter(), new RecordCodec(records.store.actors)];
   for (const { name } of records.unexpiredOf(key, visible.cutoffMs)) {
     out.bytes(Buffer.from(idOfName(name), 'latin1'));
