@@ -126,7 +126,8 @@ export class Replicas {
     for (const write of writes.filter(({ kind }) => kind === 'raise' || kind === 'set')) {
       const replacing = writes.filter(other => other !== write && other.kind !== 'raise' && other.kind !== 'extension');
       if (replacing.some(other => other.seen.has(write) && isFinal(other))) expect(found).not.toContain(write.index);
-      else if (this.#mustKeep && replacing.every(other => write.seen.has(other)) && !mayHaveRevivedSet) expect(found).toContain(write.index);
+      else if (this.#mustKeep && replacing.every(other => write.seen.has(other)) && !mayHaveRevivedSet)
+        expect(found).toContain(write.index);
     }
   }
 }
