@@ -74,8 +74,9 @@ it.each(['SADD', 'DEL'])('so does a %s of many members', SLOW, name => {
   const nodes = new SlowLinks();
   const [first] = nodes.ownersOf('k') as [string];
   const members = Array.from({ length: 4_500 }, (_, i) => i);
-  const parts = name === 'DEL' ? [members.slice(0, 2_000), members.slice(2_000)] : [];
-  for (const part of parts) nodes.client(first).call(`SADD k ${part.join(' ')}`);
+  // Only incremented members need a tombstone each.
+  const script = `"for i = ARGV[1], ARGV[1] + 1499 do redis.call('zincrby', KEYS[1], 1, i) end"`;
+  for (const from of name === 'DEL' ? [0, 1_500, 3_000] : []) nodes.client(first).call(`EVAL ${script} 1 k ${from}`);
   const { firstOwners } = leaderlessOf(nodes.node(first))!;
   expect(firstOwners.pauseMs).toBe(0);
   expect(nodes.client(first).call(name === 'DEL' ? 'DEL k' : `SADD k ${members.join(' ')}`)).toMatch(/^:(1|4500)$/);
