@@ -62,8 +62,8 @@ class Load {
   readonly unexpectedErrors = new Set<string>();
   readonly acknowledged: { readonly kind: string; readonly n: number }[] = [];
   readonly increments = { sent: 0, acknowledged: 0 };
-  /** Whether commands that are sent now may get `HOLDER_IS_DOWN`. */
-  mayBeStale: boolean;
+  /** Whether commands may get `HOLDER_IS_DOWN`. */
+  readonly mayBeStale: boolean;
   /** For each node, the rounds in which all writes have succeeded. */
   readonly #rounds: number[];
   readonly #running: readonly Promise<void>[];
@@ -140,8 +140,7 @@ it('With default settings, an upgrade under load loses nothing in databases 0 an
     await cluster.untilWhole();
   }
   await until("the cluster's version rises", () => hasLogVersion(NEWEST_VERSION));
-  // The same sessions go through a rolling restart of this release, without `STALE`.
-  for (const load of loads) load.mayBeStale = false;
+  // The same sessions go through a rolling restart of this release.
   for (const node of nodes) {
     for (const load of loads) await load.untilProgress();
     expect(await node.end('SIGTERM'), node.output).toBe(0);

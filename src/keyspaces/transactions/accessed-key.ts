@@ -10,11 +10,17 @@ import { idOfName, NO_VALUE, nameOf } from '../crdt/field-names.ts';
 import type { KeyState } from '../crdt/field-records.ts';
 import { KeyEdits } from '../crdt/key-edits.ts';
 import { MAX_FIELDS } from '../crdt/limits.ts';
-import type { AskedExpiry } from './hidden-expiries.ts';
 import { StringHistory } from './string-changes.ts';
 
 /** A command on named fields loads the whole collection only up to this size. */
 const MAX_BYTES_LOADED_WHOLE = 8 << 10;
+
+/** The expiry that a command has asked for. */
+export interface AskedExpiry {
+  /** The key of the string's or the field's record. */
+  readonly key: Uint8Array;
+  readonly atMs: number;
+}
 
 /** The part of a large collection that is in the cache. */
 interface Part {

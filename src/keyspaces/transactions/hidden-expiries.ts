@@ -29,13 +29,6 @@ const FIELD_EXPIRY_UNITS = new Map<string | undefined, TimeUnit>([
   ['hpexpireat', TIME_UNITS.pxat],
 ]);
 
-/** The expiry that a command has asked for. */
-export interface AskedExpiry {
-  /** The key of the string's or the field's record. */
-  readonly key: Uint8Array;
-  readonly atMs: number;
-}
-
 /** Call this before each command that may write the key. */
 export function noteAskedExpiries({ askedExpiries, collections, state }: AccessedKey, call: Call): void {
   if (!collections.records.store.records.hasCounters) return;

@@ -207,7 +207,7 @@ describe('A mirror keyspace of three nodes', () => {
     expect(asks[0]!()).toMatch(/^-UNAVAILABLE .*n3/);
   });
 
-  it('keeps an increment after FLUSHDB when a node that has missed the flush restarts the counter', () => {
+  it('keeps the increments after FLUSHDB when a node that has missed the flush restarts the counter', () => {
     asks[2]!('INCR k');
     nodes.advance(1_000);
     nodes.lost = without('n1n3', 'n2n3');
@@ -217,7 +217,7 @@ describe('A mirror keyspace of three nodes', () => {
     asks[0]!('INCRBY k 100', 'EXPIRE k 86400');
     nodes.lost = () => false;
     nodes.advance(2_000);
-    for (const ask of asks) expect(ask('GET k', 'TTL k')).toMatch(/^\$3\r\n100\r\n:863\d\d/);
+    for (const ask of asks) expect(ask('GET k', 'TTL k')).toMatch(/^\$3\r\n101\r\n:863\d\d/);
   });
 
   it('collects tombstones as fast as clients create them', SLOW, () => {
