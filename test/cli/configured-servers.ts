@@ -1,6 +1,6 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { inject, onTestFinished } from 'vitest';
+import { inject, onTestFailed, onTestFinished } from 'vitest';
 import { freePorts } from '../support/free-ports.ts';
 import { until } from '../support/until.ts';
 import { CoterieProcess } from './coterie-process.ts';
@@ -17,6 +17,7 @@ export class ConfiguredServer {
     this.port = port;
     writeFileSync(this.file, [`port ${port}`, 'bind 127.0.0.1', `dir ${this.dir}`, ...lines, ''].join('\n'));
     onTestFinished(() => this.stop('SIGKILL'));
+    onTestFailed(() => console.error(`The server on port ${port} has printed:\n${this.output}`));
   }
 
   /** What the last process has printed. */

@@ -159,11 +159,13 @@ export class ClusterUsers implements Users, Overridable {
       for (const name of [...this.#users.keys(), ...this.#configured.keys()]) stamps.set(name, load.atMs);
     for (const { name, atMs } of entries) if (name.startsWith(USER)) stamps.set(name.slice(USER.length), atMs);
     const { clock } = this.#host;
+    // The wall clock is read first: a stall between the readings must not date a change before its own client's login.
+    const offsetMs = -clock.wallMs() + clock.monotonicMs();
     const changed = new Map<User, number>();
     for (const [name, atMs] of stamps) {
       const user = this.#update(name);
       // Timestamps are rounded down to a millisecond.
-      if (user !== undefined) changed.set(user, clock.monotonicMs() - (clock.wallMs() - (atMs + 1)));
+      if (user !== undefined) changed.set(user, atMs + 1 + offsetMs);
     }
     if (stamps.size > 0) this.#needsPassword = needsPassword(this.rulesByName());
     if (changed.size > 0) this.#host.changed(changed);

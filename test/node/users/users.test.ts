@@ -204,6 +204,18 @@ describe('A change of users', () => {
     },
   );
 
+  it('keeps the client that changes its own password, however its node is stalled meanwhile', () => {
+    const nodes = new LinkedNodes({ password: 'old' });
+    const admin = nodes.client('n1', 'AUTH old');
+    let readings = 0;
+    nodes.onWallClock = () => {
+      nodes.nowMs += 10 * ++readings;
+    };
+    admin.call('CONFIG SET requirepass new');
+    nodes.onWallClock = undefined;
+    expect(admin.isConnected).toBe(true);
+  });
+
   it('is not made by a tool that sets requirepass to what CONFIG GET has shown', () => {
     const nodes = new LinkedNodes({ password: 'main' });
     expect(nodes.client('n1', 'AUTH main').call('CONFIG SET requirepass ""')).toMatch(/ACL SETUSER default nopass$/);
