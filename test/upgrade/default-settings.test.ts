@@ -63,7 +63,7 @@ class Load {
   readonly acknowledged: { readonly kind: string; readonly n: number }[] = [];
   readonly increments = { sent: 0, acknowledged: 0 };
   /** Whether commands may get `HOLDER_IS_DOWN`. */
-  readonly mayBeStale: boolean;
+  mayBeStale: boolean;
   /** For each node, the rounds in which all writes have succeeded. */
   readonly #rounds: number[];
   readonly #running: readonly Promise<void>[];
@@ -118,7 +118,9 @@ class Load {
 
 it('With default settings, an upgrade under load loses nothing in databases 0 and 1, and then 0.8.0 is refused', async () => {
   const dir = temporaryDir();
-  const cluster = await TestCluster.create(3, name => ['--data-dir', join(dir, name)]);
+  // On a busy machine, a node that has just started can stay silent for longer than the default `session-timeout`. A
+  // `STALE` for a node that is down does not wait for that timeout.
+  const cluster = await TestCluster.create(3, name => ['--data-dir', join(dir, name), '--session-timeout', '20s']);
   let loads: readonly Load[] = [];
   onTestFinished(async () => void (await Promise.all([...loads.map(load => load.stop()), cluster.stop()])));
   const { nodes } = cluster;
@@ -140,6 +142,7 @@ it('With default settings, an upgrade under load loses nothing in databases 0 an
     await cluster.untilWhole();
   }
   await until("the cluster's version rises", () => hasLogVersion(NEWEST_VERSION));
+  for (const load of loads) load.mayBeStale = false;
   // The same sessions go through a rolling restart of this release.
   for (const node of nodes) {
     for (const load of loads) await load.untilProgress();

@@ -18,7 +18,7 @@ import { type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/repli
 import { type Answer, WitnessSearch } from './witness-search.ts';
 
 /** How long a node that stops waits for the others to merge from it. */
-const HAND_OVER_MS = 1_000;
+const HAND_OVER_MS = 3_000;
 
 /** The answer of each owner of a slot; undefined for one that has not responded. */
 export type Answers = ReadonlyMap<Peer, Answer | undefined>;
