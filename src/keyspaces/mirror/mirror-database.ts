@@ -109,7 +109,7 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
     );
     this.departure = new Departure(this.keyspace, this.gossip, this.#stability, options.requestTimeoutMs);
     this.departure.adopt(host.topology, host.members.peers);
-    this.#tokens = new WaitingTokens(this.gossip, this.#lock.clock, options.sessionTimeoutMs);
+    this.#tokens = new WaitingTokens(this.gossip, this.#stability, this.#lock.clock, options.sessionTimeoutMs);
     this.#waiting = new WaitingOperations(this.keyspace, () => options.sessionTimeoutMs + this.gossip.remoteDelayMs);
   }
 

@@ -35,10 +35,11 @@ export class MirrorSession implements SessionState {
     return this.#awaited === undefined;
   }
 
-  /** Describes the missing writes, for an error message. */
-  get missing(): string {
+  /** Ends a wait of a session that is not satisfied. @returns the missing writes, for an error message. */
+  giveUp(): string {
     const { summary } = this.#keyspace;
-    const late = [...(this.#awaited?.entries ?? [])].filter(([actor, stamp]) => !summary.has({ actor, stamp }));
+    this.#tokens.timedOut(this.#awaited!);
+    const late = [...this.#awaited!.entries].filter(([actor, stamp]) => !summary.has({ actor, stamp }));
     const nodes = new Set(late.map(([actor]) => nodeOfActor(this.#host.actors.nameOf(actor))));
     const whose = nodes.size === 0 ? '' : ` of ${[...nodes].toSorted().join(', ')}`;
     return `${this.#host.self.name} lacks writes${whose} that this session has seen`;
@@ -47,7 +48,7 @@ export class MirrorSession implements SessionState {
   catchUp(done: (missing: string | undefined) => void): void {
     this.#tokens.until(
       () => this.isSatisfied,
-      () => done(this.isSatisfied ? undefined : this.missing),
+      () => done(this.isSatisfied ? undefined : this.giveUp()),
     );
   }
 

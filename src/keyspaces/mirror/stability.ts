@@ -62,6 +62,8 @@ export class Stability {
   /** The stable timestamp, and since when this node has needed a higher one. */
   #stall: { readonly at: Stamp; readonly sinceMs: number } | undefined;
   #awaited: Stamp = 0;
+  /** This node surveys out of turn until its base has this timestamp. */
+  #unresolved: Stamp = 0;
   #causallyStableUpTo: Stamp = 0;
   /** The surveys whose writes this node does not all have yet, oldest first. Gossip may take longer than an interval. */
   #surveyed: readonly Survey[] = [];
@@ -96,6 +98,14 @@ export class Stability {
     this.#awaited = Math.max(this.#awaited, stamp);
   }
 
+  /**
+   * For writes that a session has seen, and gossip does not bring. If they are lost, only a higher base covers them, and
+   * no other member knows that one is needed.
+   */
+  resolve(stamp: Stamp): void {
+    if (!this.#host.clock.isTooFarAhead(stamp)) this.#unresolved = Math.max(this.#unresolved, stamp);
+  }
+
   tick(): void {
     const nowMs = this.#host.clock.monotonicMs();
     this.#polls.tick();
@@ -104,7 +114,8 @@ export class Stability {
     this.#nextMs = nowMs + (this.#keyspace.evictor.needsCollection ? URGENT_INTERVAL_MS : INTERVAL_MS);
     const { stableUpTo } = this.#keyspace;
     if (!this.#isNeeded || this.#stall?.at !== stableUpTo) this.#stall = { at: stableUpTo, sinceMs: nowMs };
-    if (this.#isNeeded && nowMs - this.#stall.sinceMs >= this.#rank * TAKEOVER_MS) this.#begin();
+    const isTurn = this.#isNeeded && nowMs - this.#stall.sinceMs >= this.#rank * TAKEOVER_MS;
+    if (isTurn || this.#keyspace.summary.base < this.#unresolved) this.#begin();
   }
 
   /** Requests a member's summary vector, which it sends once that is durable. The id belongs to no survey. */

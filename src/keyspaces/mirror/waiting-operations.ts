@@ -67,7 +67,7 @@ export class WaitingOperations {
   }
 
   #rejectionOf({ session }: Waiting): Outcome {
-    if (this.#keyspace.isComplete && session?.isSatisfied === false) return staleError(session.missing);
+    if (this.#keyspace.isComplete && session?.isSatisfied === false) return staleError(session.giveUp());
     const { db } = this.#keyspace.policy;
     return { status: 'refused', error: `LOADING this node is copying the keys of database ${db} from another node` };
   }

@@ -1,5 +1,6 @@
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { Gossip } from './gossip.ts';
+import type { Stability } from './stability.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
 interface WaitingToken {
@@ -11,12 +12,14 @@ interface WaitingToken {
 /** Sessions that wait up to `session-timeout` for gossip to spread the writes of their token. */
 export class WaitingTokens {
   readonly #gossip: Gossip;
+  readonly #stability: Stability;
   readonly #clock: Clock;
   readonly #sessionTimeoutMs: number;
   #waiting: WaitingToken[] = [];
 
-  constructor(gossip: Gossip, clock: Clock, sessionTimeoutMs: number) {
+  constructor(gossip: Gossip, stability: Stability, clock: Clock, sessionTimeoutMs: number) {
     this.#gossip = gossip;
+    this.#stability = stability;
     this.#clock = clock;
     this.#sessionTimeoutMs = sessionTimeoutMs;
   }
@@ -36,6 +39,11 @@ export class WaitingTokens {
     this.#waiting.push({ isReady, untilMs, done });
     // A pull also announces this node's writes, which makes the peer pull them.
     this.#gossip.pullFromAny();
+  }
+
+  /** Call this when a session has waited in vain for these writes. */
+  timedOut(awaited: SummaryVector): void {
+    this.#stability.resolve(awaited.greatest);
   }
 
   tick(): void {
