@@ -16,7 +16,7 @@ const MS_PER_TICK = 200;
 const MS_PER_POINT = 20;
 const LEGEND_LEFT = 460;
 
-/** Draws the plot of `docs/using/mirror.md`: the share of the live nodes that have a write, over time. */
+/** Draws the plot of `docs/operating/benchmarks.md`: the share of the live nodes that have a write, over time. */
 export function drawSpread(spreads: readonly Spread[]): string {
   const lastMs = spreads[0]!.reached.length - 1;
   const xOf = (ms: number): number => PANEL.left + (PANEL.width * ms) / lastMs;

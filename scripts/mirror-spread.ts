@@ -1,5 +1,5 @@
 /**
- * Measures propagation time and traffic in a mirror keyspace, for `docs/using/mirror.md`.
+ * Measures propagation time and traffic in a mirror keyspace, for `docs/operating/benchmarks.md`.
  *
  *     npm run simulate -- mirror        10, 30 and 100 nodes; redraws docs/images/mirror-spread.svg
  *     npm run simulate -- mirror 100    one cluster, no plot

@@ -6,7 +6,7 @@ export const GROUPS: Readonly<Record<string, readonly [title: string, ...introdu
   string: ['Strings'],
   hash: [
     'Hashes',
-    'See also [fields that expire](../using/strong.md#hash-fields-that-expire), and [how they merge](../using/collections.md#hash-fields-that-expire).',
+    'See also [fields that expire](../using/strong.md#hash-fields-that-expire), and [how they merge](../using/leaderless.md#concurrent-ttls).',
   ],
   list: ['Lists', 'A [blocking pop](../using/strong.md#blocking-commands) is undone if its client has disconnected.'],
   set: ['Sets'],
@@ -23,11 +23,11 @@ export const GROUPS: Readonly<Record<string, readonly [title: string, ...introdu
   search: ['Search', 'See [queries, limits and differences](../using/search.md).'],
   transactions: [
     'Transactions',
-    'A transaction is atomic [in a strong keyspace](../using/strong.md#transactions), and elsewhere [on one slot](../using/transactions.md).',
+    'A transaction is atomic [in a strong keyspace](../using/strong.md#transactions), and elsewhere [on one slot](../using/leaderless.md#scripts-and-transactions).',
   ],
   scripting: [
     'Scripts and functions',
-    'See the limits [in strong keyspaces](../using/strong.md#scripts) and [in others](../using/transactions.md#limits), and the [differences within scripts](../using/compatibility.md#scripts).',
+    'See the limits [in strong keyspaces](../using/strong.md#scripts) and [in others](../using/leaderless.md#transaction-limits), and the [differences within scripts](../using/compatibility.md#scripts).',
   ],
   pubsub: ['Pub/Sub', 'Messages and counts [cover the whole cluster](../using/pubsub.md).'],
   connection: ['Connections'],
@@ -47,7 +47,7 @@ export const GROUPS: Readonly<Record<string, readonly [title: string, ...introdu
 export const NOTES: Readonly<Record<string, string>> = {
   'scan keys randomkey client|unblock': 'Covers the whole cluster.',
   'rename renamenx copy':
-    'Outside strong keyspaces, a string [must stay in its slot](../using/collections.md#anomalies).',
+    'Outside strong keyspaces, a string [must stay in its slot](../using/leaderless.md#several-slots).',
   'object|idletime object|freq': 'See its [accuracy](../using/eviction.md#observe-it).',
   wait: 'Returns at once, because a write is acknowledged only when its quorum has it.',
   waitaof:
@@ -78,5 +78,5 @@ export const NOTES: Readonly<Record<string, string>> = {
   'coterie|quarantine': 'See [clocks](../operating/failure-detection.md#clocks).',
   'coterie|region': 'See [regions](../operating/regions.md#remove-a-region).',
   'coterie|reshard coterie|shards': 'See [resharding](../using/shards.md#resharding).',
-  'coterie|session': 'See [sessions](../using/sessions.md).',
+  'coterie|session': 'See [sessions](../using/leaderless.md#sessions).',
 };

@@ -14,7 +14,7 @@ The column *Keyspaces* says in which [keyspaces](../using/keyspaces.md) a comman
 
 | Keyspaces | Meaning |
 | --- | --- |
-| all | Works in every keyspace. Outside strong ones, counters and collections are [CRDTs](../using/collections.md), scripts and atomic commands are [confined to one slot](../using/transactions.md), and conditions [may hold on two nodes](../using/limits.md#databases-0-to-2) |
+| all | Works in every keyspace. Outside strong ones, counters and collections are [CRDTs](../using/leaderless.md#concurrent-writes), scripts and atomic commands are [confined to one slot](../using/leaderless.md#scripts-and-transactions), and conditions [may hold on two nodes](../using/leaderless.md#caveats) |
 | strong | Needs a [strong keyspace](../using/strong.md): without the preset, databases 3 to 15 |
 
 Differences from Redis follow each description; many have [examples](../using/compatibility.md). [Shards](../using/shards.md#what-changes-for-clients) and the [view for cluster clients](../using/cluster-clients.md) add the rules of Redis Cluster.`;

@@ -13,7 +13,7 @@ import { Finding } from './watchdog.ts';
 
 const KEYS_PER_READ = 200;
 
-/** The expiry of a deleted collection stays until it is over (docs/using/collections.md). */
+/** The expiry of a deleted collection stays until it is over (docs/using/leaderless.md#concurrent-writes). */
 const MAX_LEFT_BYTES = 256 << 10;
 
 /** The keys of each database. */

@@ -55,7 +55,8 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   {
     db: 0,
     example: ['MSETNX a 1 b 2'],
-    reason: 'Outside `strong` keyspaces, scripts and atomic commands are [confined to one slot](transactions.md).',
+    reason:
+      'Outside `strong` keyspaces, scripts and atomic commands are [confined to one slot](leaderless.md#scripts-and-transactions).',
     changesKeys: true,
     covers: ({ coterie }) => /CROSSSLOT|non local key/.test(coterie),
   },
