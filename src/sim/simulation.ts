@@ -115,6 +115,7 @@ export class Simulation {
     while (this.#activeMs < durationMs && !world.isDone) this.#round(Math.min(ROUND_MS, durationMs - this.#activeMs));
     if (this.#options.faults['region-loss'] > 0 && !world.isDone) this.#loseRegion();
     this.#availability.check(world.report);
+    if (!world.isDone) this.#workload.checkAtEnd?.();
   }
 
   // A round

@@ -4,6 +4,7 @@
  * - `exception`: a node threw.
  * - `stale-read`: a quorum read, or the converged state, is older than an acknowledged write allows.
  * - `step-back`: a session guarantee or causal order was violated, on one node or across nodes (invariant 7).
+ * - `lasting-stale`: a session is still refused after all faults have healed.
  * - `lost-write`: the converged state is older than an acknowledged write, although a node that held it survived.
  * - `invented-value`: a client read a value that no client wrote to that key.
  * - `wrong-sum`: a counter lacks an acknowledged increment, or has one twice.
@@ -35,6 +36,7 @@ export type ViolationKind =
   | 'exception'
   | 'stale-read'
   | 'step-back'
+  | 'lasting-stale'
   | 'lost-write'
   | 'invented-value'
   | 'wrong-sum'

@@ -1,11 +1,24 @@
 import { describe, test } from 'vitest';
+import { NO_STAMP, TICKS_PER_MS } from '../../src/cluster/clocks/hybrid-clock.ts';
 import { WriteQuorum } from '../../src/keyspaces/leaderless/keyspace/write-quorum.ts';
 import { LeaderlessSession } from '../../src/keyspaces/leaderless/sessions/leaderless-session.ts';
 import { SlotVectors } from '../../src/keyspaces/leaderless/sessions/slot-vectors.ts';
+import { SyncMarks } from '../../src/keyspaces/leaderless/sessions/sync-marks.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
+import { isFailure } from '../../src/storage/operations/outcome.ts';
+import { NO_ENTRIES } from '../../src/storage/records/slot-vector.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';
+
+/** Keys are rarely overwritten, so a missed write shows. */
+const FEW_WRITERS = {
+  keyspaces: [0],
+  nodes: 3,
+  clients: 4,
+  keys: 8,
+  faults: { ...NO_FAULTS, partition: 30, crash: 30 },
+};
 
 describe('the simulator catches within 50 seeds', () => {
   test('a session that forgets its reads', SLOW, () => {
@@ -16,6 +29,53 @@ describe('the simulator catches within 50 seeds', () => {
   test('a repair that advances no entry', SLOW, () => {
     plant(SlotVectors.prototype, 'repaired', { value: () => {} });
     expectCaught('step-back', { seed: 6, keyspaces: [0] });
+  });
+
+  test('a replica that ignores gaps', SLOW, () => {
+    const { merged } = SlotVectors.prototype;
+    const value: typeof merged = function (this: SlotVectors, slot, record, isNew) {
+      merged.call(this, slot, record.previous === undefined ? record : { ...record, previous: NO_STAMP }, isNew);
+    };
+    plant(SlotVectors.prototype, 'merged', { value });
+    expectCaught('step-back', { seed: 28, keyspaces: [0] });
+  });
+
+  test('a floor that covers a loss', SLOW, () => {
+    plant(SyncMarks.prototype, 'mayBeLost', { value: () => false });
+    expectCaught('step-back', {
+      ...FEW_WRITERS,
+      seed: 3,
+      keys: 100,
+      durationMs: 30_000,
+      faults: { ...FEW_WRITERS.faults, partition: 60, crash: 20 },
+    });
+  });
+
+  test('a floor that is ahead of the clocks', SLOW, () => {
+    const { nextFloor } = SyncMarks.prototype;
+    const value: typeof nextFloor = function (this: SyncMarks) {
+      return nextFloor.call(this) + 20_000 * TICKS_PER_MS;
+    };
+    plant(SyncMarks.prototype, 'nextFloor', { value });
+    expectCaught('step-back', FEW_WRITERS);
+  });
+
+  test('a replica that serves sessions while it is rebuilding', SLOW, () => {
+    const { missingOf } = SlotVectors.prototype;
+    const value: typeof missingOf = function (this: SlotVectors, slot, vector) {
+      return this.serves(slot) ? missingOf.call(this, slot, vector) : NO_ENTRIES;
+    };
+    plant(SlotVectors.prototype, 'missingOf', { value });
+    expectCaught('step-back', FEW_WRITERS);
+  });
+
+  test('a loss of which a session is told for ever', SLOW, () => {
+    const { record } = LeaderlessSession.prototype;
+    const value: typeof record = function (this: LeaderlessSession, operation, outcome) {
+      if (!isFailure(outcome)) record.call(this, operation, outcome);
+    };
+    plant(LeaderlessSession.prototype, 'record', { value });
+    expectCaught('lasting-stale', { keyspaces: [0] });
   });
 
   test('a write that is restamped after it was read', SLOW, () => {

@@ -1,4 +1,5 @@
 import type { SeededRandom } from '../../lib/seeded-random.ts';
+import { OldTokens } from '../checkers/old-tokens.ts';
 import { type SimKey, toSimKey } from '../checkers/stored-key.ts';
 import { StringChecker } from '../checkers/string-checker.ts';
 import type { SimulationOptions } from '../options.ts';
@@ -15,10 +16,12 @@ export class StringWorkload implements ReportedWorkload {
   readonly keys: readonly SimKey[];
   readonly checker: StringChecker;
   readonly #world: VirtualWorld;
+  readonly #tokens: OldTokens;
 
   constructor(world: VirtualWorld, { keys, workload }: SimulationOptions) {
     const names = keyNames(keys, workload);
     this.#world = world;
+    this.#tokens = new OldTokens(world);
     this.keys = [...new Set(world.keyspaces)].flatMap(db => names.map(name => toSimKey(db, name)));
     const scopes = world.regions && new QuorumScopes(world);
     this.checker = new StringChecker(
@@ -49,6 +52,10 @@ export class StringWorkload implements ReportedWorkload {
     };
   }
 
+  checkAtEnd(): void {
+    this.#tokens.check(this.keys);
+  }
+
   findings(): Findings {
     const { acknowledged, order, localOrder, lostWrites, dots, deletions } = this.checker;
     return {
@@ -63,7 +70,10 @@ export class StringWorkload implements ReportedWorkload {
   #recordSession(db: number, connection: string, token: readonly string[]): (reply: unknown) => void {
     const { time } = this.#world;
     const ended = this.checker.sessions.begin(db, connection, ['coterie', 'session', ...token], time.nowMs);
-    return reply => ended(reply instanceof Error ? { error: reply.message } : String(reply), time.nowMs);
+    return reply => {
+      if (token.length === 0 && !(reply instanceof Error)) this.#tokens.add(db, String(reply));
+      ended(reply instanceof Error ? { error: reply.message } : String(reply), time.nowMs);
+    };
   }
 }
 

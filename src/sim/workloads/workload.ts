@@ -24,6 +24,8 @@ export interface Workload {
    * from this call until `checkConverged`. The clients have stopped, and the replicas have converged.
    */
   beginBetweenFaults?(): void;
+  /** Called when the last round has healed. It may run commands of its own. */
+  checkAtEnd?(): void;
   /** @param index the number of the client, from 0. */
   behaviourOf(index: number, random: SeededRandom): Behaviour;
 }
