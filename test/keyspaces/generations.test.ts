@@ -32,6 +32,9 @@ const PARTLY_EXPIRING = [
     lines: [
       'PERSIST k',
       'GETEX k PERSIST',
+      'INCREX k BYINT 0 PERSIST',
+      'EVAL redis.call([[incrby]],KEYS[1],0)redis.call([[persist]],KEYS[1]) 1 k',
+      'EVAL redis.call([[increx]],KEYS[1],[[byint]],0,[[persist]]) 1 k',
       'EVAL redis.call([[persist]],KEYS[1]) 1 k',
       'EVAL redis.call([[getex]],KEYS[1],[[persist]]) 1 k',
     ],
@@ -47,6 +50,17 @@ const PARTLY_EXPIRING = [
 const SCENARIOS: readonly Scenario[] = [
   ...PARTLY_EXPIRING.flatMap(({ during, read, lines }) =>
     lines.map(line => ({ name: `${line} saves all parts of ${read[0]}`, during, after: [read, line, 20_000, read] })),
+  ),
+  ...[
+    { line: 'INCREX k PERSIST', value: /^52$/ },
+    { line: 'INCREX k UBOUND 51 PERSIST', value: /^1$/ },
+    { line: 'INCREX k', value: /^2$/ },
+  ].map(
+    ({ line, value }): Scenario => ({
+      name: `${line} saves the expiring part only if it both increments and persists`,
+      during: PARTLY_EXPIRING[0].during,
+      after: [line, 20_000, ['GET k', value]],
+    }),
   ),
   ...[
     { overwrite: 'SET k 100', value: /^150$/, ttl: /^:-1$/ },

@@ -5,6 +5,7 @@
 import { isKeyword } from '../../commands/core/arguments.ts';
 import { TIME_UNITS, type TimeUnit } from '../../commands/core/expiry-time.ts';
 import type { Call } from '../../commands/core/key-operation.ts';
+import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import {
   type FieldList,
   parseAccessOptions,
@@ -41,6 +42,17 @@ export function noteAskedExpiries({ askedExpiries, collections, state }: Accesse
       askedExpiries.push({ key: fieldKeyOf(key, nameOf('hash', field)), atMs: asked.atMs });
 }
 
+/** Call this when a command has changed the key. `INCREX` removes no TTL if its bounds refuse the increment. */
+export function noteChangedKey(
+  { askedExpiries, state }: AccessedKey,
+  { name }: RegisteredCommand,
+  args: readonly Buffer[],
+): void {
+  // The values of its other options are numbers.
+  if (name === 'increx' && args.some((arg, i) => i > 1 && isKeyword(arg, 'persist')))
+    askedExpiries.push({ key: state.key, atMs: NEVER });
+}
+
 function persistsKey({ command, args }: Call): boolean {
   const name = command?.fullName;
   return name === 'persist' || (name === 'getex' && args.length === 3 && isKeyword(args[2]!, 'persist'));
@@ -68,7 +80,10 @@ function askedOfFields({ command, args }: Call, nowMs: number): (FieldList & { r
 
 /** Adds the expiries that were asked for and that a generation needs, unless the changes replace them. */
 export function withHiddenExpiries(accessed: AccessedKey, changes: readonly RecordChange[]): readonly RecordChange[] {
-  if (accessed.askedExpiries.length === 0 || accessed.edits.isReplaced) return changes;
+  if (accessed.askedExpiries.length === 0) return changes;
+  const { isIncremented, isRaised, isOverwritten } = accessed.history;
+  const isUpdated = (isIncremented || isRaised) && !isOverwritten;
+  if (accessed.edits.isReplaced && !isUpdated) return changes;
   const { store } = accessed.collections.records;
   const changed = new Map(changes.map(({ key, mutation }) => [idOfName(key), mutation]));
   const added = new Map<string, RecordChange>();

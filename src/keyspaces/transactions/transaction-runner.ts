@@ -40,7 +40,7 @@ import type { TransactionHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import type { AccessedKey } from './accessed-key.ts';
 import { argumentsOf, followUpsOf, withFollowUps } from './follow-ups.ts';
-import { noteAskedExpiries } from './hidden-expiries.ts';
+import { noteAskedExpiries, noteChangedKey } from './hidden-expiries.ts';
 import { MAX_STEPS, TOO_MANY_KEYS, TOO_MANY_STEPS, TOO_MUCH_WORK } from './limit-errors.ts';
 import type { Publication } from './publisher.ts';
 
@@ -462,6 +462,7 @@ export class TransactionRunner implements ChangeListener {
     if (command === undefined || accessed === undefined) return;
     if (command.definition.crdt && previous !== 'string' && type !== 'string') return;
     accessed.history.changed(command, type !== undefined);
+    noteChangedKey(accessed, command, this.#context.args);
     accessed.dropUnloaded();
     const isCollection = type !== undefined && type !== 'string';
     if (!isCollection) accessed.edits.replaced(true);
