@@ -5,7 +5,9 @@ import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts
 import type { ByteWriter } from '../../lib/byte-writer.ts';
 import {
   type ActorTotal,
+  beginningOf,
   type Counter,
+  type GenerationName,
   type Lifetime,
   type Lifetimes,
   MAX_NUMBER_BYTES,
@@ -181,11 +183,10 @@ function readInteger(input: ByteReader, least = 0): number {
   throw new MalformedMessageError(`Cannot read a counter: ${number} is not an integer of at least ${least}`);
 }
 
-/** A timestamp, or half a tick less (`lastingSince`). */
-function readSince(input: ByteReader): Stamp {
+function readSince(input: ByteReader): GenerationName {
   const since = input.f64();
-  if (Number.isInteger(2 * since) && since >= 0 && since <= MAX_STAMP) return since;
-  throw new MalformedMessageError(`Cannot read a counter: ${since} is not the timestamp of a generation`);
+  if (Number.isInteger(since) && beginningOf(since) <= MAX_STAMP) return since;
+  throw new MalformedMessageError(`Cannot read a counter: ${since} is not the name of a generation`);
 }
 
 function lengthOf(input: ByteReader): number {

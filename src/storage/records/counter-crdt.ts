@@ -6,11 +6,13 @@ import { parseUnits, textOfUnits } from '../../protocol/redis/decimals.ts';
 import { toggleInto } from '../merkle/contribution.ts';
 import type { Sketches } from './hyperloglog-crdt.ts';
 
+/** Names a generation (`generations.ts`): the timestamp at which it began, negated if it is lasting. */
+export type GenerationName = number;
+
 /** One actor's share of a generation, in units of 10^−17 (`protocol/redis/decimals.ts`). */
 export interface ActorTotal {
   readonly actor: ActorIndex;
-  /** Names the total's generation (`generations.ts`). */
-  readonly since: Stamp;
+  readonly since: GenerationName;
   /** The sum of the actor's increments, and the timestamp of the last one. */
   readonly sum: bigint;
   readonly stamp: Stamp;
@@ -97,35 +99,36 @@ export function latin1Of(bytes: Uint8Array): string {
 
 /**
  * Names a *lasting* generation, which takes the increments after each `SET` or deletion of a counter. A node that has
- * missed those writes cannot know that it is in use again, so `endedUpTo` spares it. It begins half a tick before the
- * write with this timestamp: no other generation has that name, and a flush removes the two together.
+ * missed those writes cannot know that it is in use again, so `endedUpTo` spares it. It begins with the write that has
+ * this timestamp, so a flush removes the two together.
  */
-export function lastingSince(stamp: Stamp): Stamp {
-  return stamp - 0.5;
+export function lastingSince(stamp: Stamp): GenerationName {
+  return -stamp;
 }
 
-export function isLasting(since: Stamp): boolean {
-  return !Number.isInteger(since);
+export function isLasting(since: GenerationName): boolean {
+  return since < 0;
 }
 
-/** From the year 2059 on, a timestamp has no bit left for half a tick. */
-const LAST_HALVED_STAMP = 2 ** 52;
+export function beginningOf(since: GenerationName): Stamp {
+  return Math.abs(since);
+}
 
-/** Whether the generation may take the increments that follow a later `SET` or deletion. */
-export function isReusable(since: Stamp): boolean {
-  return isLasting(since) || since > LAST_HALVED_STAMP;
+/** Oldest first. A lasting generation precedes the other one that began with the same write. */
+export function compareNames(a: GenerationName, b: GenerationName): number {
+  return beginningOf(a) - beginningOf(b) || a - b;
 }
 
 /** Whether the generation takes the increments that build on the value of this base. */
-export function buildsOn(since: Stamp, base: Dot): boolean {
-  return since === base.stamp || isReusable(since);
+export function buildsOn(since: GenerationName, base: Dot): boolean {
+  return since === base.stamp || isLasting(since);
 }
 
 /** The timestamp of the first write that a record is built on. @param stamp that of the record's dot. */
 export function oldestStampOf(stamp: Stamp, counter: Counter | undefined): Stamp {
   if (counter === undefined) return stamp;
   let oldest = Math.min(stamp, (counter.base ?? counter.deletion)?.stamp ?? stamp);
-  for (const { since } of counter.totals) oldest = Math.min(oldest, Math.ceil(since));
+  for (const { since } of counter.totals) oldest = Math.min(oldest, beginningOf(since));
   return Math.min(oldest, counter.sketches?.live[0]?.since.stamp ?? oldest);
 }
 
@@ -166,7 +169,7 @@ export function valueOnBase(
 }
 
 export function compareTotals(actors: Actors, a: ActorTotal, b: ActorTotal): number {
-  return actors.compare(a.actor, b.actor) || a.since - b.since;
+  return actors.compare(a.actor, b.actor) || compareNames(a.since, b.since);
 }
 
 /** The CRDT merge of two lists of totals: for each actor and generation, the latest sum and the latest reset. */
@@ -205,7 +208,7 @@ export function replaceAll(totals: readonly ActorTotal[]): readonly ActorTotal[]
 export function addUnits(
   actors: Actors,
   totals: readonly ActorTotal[],
-  since: Stamp,
+  since: GenerationName,
   { actor, stamp }: Dot,
   units: bigint,
 ): readonly ActorTotal[] {
@@ -254,7 +257,7 @@ const NO_LIFETIMES: readonly never[] = [];
 export function markOf(
   actors: Actors,
   { base, isOnValue, totals, sketches }: Pick<Counter, 'base' | 'isOnValue' | 'totals' | 'sketches'>,
-  lifetimes: readonly { readonly since: Stamp; readonly dot: Dot | undefined }[] = NO_LIFETIMES,
+  lifetimes: readonly { readonly since: GenerationName; readonly dot: Dot | undefined }[] = NO_LIFETIMES,
 ): number {
   // A field was set while another node deleted later increments of it. The record's dot then does not identify its
   // value.

@@ -6,10 +6,11 @@ import {
   type ActorTotal,
   addUnits,
   buildsOn,
+  compareNames,
+  type GenerationName,
   isLasting,
   isPending,
   isRaise,
-  isReusable,
   joinTotals,
   type Lifetime,
   lastingSince,
@@ -99,8 +100,13 @@ export function withIncrement(
  * @param reused the generations that such a write has reset.
  * @param base undefined unless it has a live value.
  */
-function sinceToOpen(state: CounterState, reused: readonly Generation[], base: Dot | undefined, dot: Dot): Stamp {
-  const found = reused.findLast(({ since }) => (base === undefined ? isReusable(since) : buildsOn(since, base)));
+function sinceToOpen(
+  state: CounterState,
+  reused: readonly Generation[],
+  base: Dot | undefined,
+  dot: Dot,
+): GenerationName {
+  const found = reused.findLast(({ since }) => (base === undefined ? isLasting(since) : buildsOn(since, base)));
   if (found !== undefined) return found.since;
   const isFirst = reused.length > 0 && !state.generations.some(({ since }) => isLasting(since));
   return isFirst ? lastingSince((base ?? state.deletion ?? state.base ?? dot).stamp) : (base ?? dot).stamp;
@@ -133,13 +139,13 @@ function withSimpleIncrement(
 }
 
 /** Of generations with one expiry, the one for this increment. @param base undefined unless it has a value. */
-function sinceToJoin(totals: readonly ActorTotal[], { actor, stamp }: Dot, base: Dot | undefined): Stamp {
+function sinceToJoin(totals: readonly ActorTotal[], { actor, stamp }: Dot, base: Dot | undefined): GenerationName {
   let preferred = NO_STAMP;
   for (const total of totals) {
     const { since } = total;
-    const isPreferred = base === undefined ? isReusable(since) : buildsOn(since, base);
+    const isPreferred = base === undefined ? isLasting(since) : buildsOn(since, base);
     if (total.actor === actor && isPending(total) && (isPreferred || base === undefined)) return since;
-    if (isPreferred && since > preferred && !isRaise(total)) preferred = since;
+    if (isPreferred && compareNames(since, preferred) > 0 && !isRaise(total)) preferred = since;
   }
   if (preferred !== NO_STAMP) return preferred;
   const newest = newestSinceOf(totals);
@@ -148,14 +154,14 @@ function sinceToJoin(totals: readonly ActorTotal[], { actor, stamp }: Dot, base:
 }
 
 /** `NO_STAMP` if there is no generation. */
-function newestSinceOf(totals: readonly ActorTotal[]): Stamp {
+function newestSinceOf(totals: readonly ActorTotal[]): GenerationName {
   let newest = NO_STAMP;
-  for (const total of totals) if (total.since > newest && !isRaise(total)) newest = total.since;
+  for (const total of totals) if (compareNames(total.since, newest) > 0 && !isRaise(total)) newest = total.since;
   return newest;
 }
 
 /** In a flat counter, an actor has one total. */
-function flatSinceOf(totals: readonly ActorTotal[], { actor, stamp }: Dot): Stamp {
+function flatSinceOf(totals: readonly ActorTotal[], { actor, stamp }: Dot): GenerationName {
   return totals.findLast(total => total.actor === actor && !isRaise(total))?.since ?? stamp;
 }
 

@@ -20,9 +20,12 @@ import { compareDots, type Dot } from '../../cluster/clocks/vector-clock.ts';
 import { unionOf } from '../../protocol/hyperloglog/hyperloglog.ts';
 import {
   type ActorTotal,
+  beginningOf,
   buildsOn,
   type Counter,
+  compareNames,
   compareTotals,
+  type GenerationName,
   isLasting,
   isPending,
   isRaise,
@@ -37,8 +40,8 @@ import { joinSketch, type Sketch } from './hyperloglog-crdt.ts';
 import { compareOptionalDots, DELETED, type Expiry, isSameDot, laterDot, NEVER, type StoredRecord } from './record.ts';
 
 export interface Generation {
-  /** Its name: the timestamp of the `SET` or the first update of a missing key that began it, or `lastingSince`. */
-  readonly since: Stamp;
+  /** The timestamp of the `SET` or the first update of a missing key that began it, or `lastingSince`. */
+  readonly since: GenerationName;
   readonly lifetime: Lifetime | undefined;
   /** Empty if there is a sketch. */
   readonly totals: readonly ActorTotal[];
@@ -120,7 +123,7 @@ export function lifetimeOn(
 }
 
 function compareGenerations(actors: Actors, a: Generation, b: Generation): number {
-  return a.since - b.since || compareOptionalDots(actors, a.sketch?.since, b.sketch?.since);
+  return compareNames(a.since, b.since) || compareOptionalDots(actors, a.sketch?.since, b.sketch?.since);
 }
 
 /** The generations of both lists. Those of one name are merged. */
@@ -147,7 +150,7 @@ export function stateOf(actors: Actors, { dot, value, expiry, counter }: StoredR
   const shared = lifetimeOn(actors, counter, expiry, value !== undefined);
   const found: Generation[] = [];
   const raises: ActorTotal[] = [];
-  const bySince = new Map<Stamp, ActorTotal[]>();
+  const bySince = new Map<GenerationName, ActorTotal[]>();
   for (const total of totals) (isRaise(total) ? raises : bySince.getOrInsert(total.since, [])).push(total);
   for (const [since, own] of bySince) found.push({ since, lifetime: shared, totals: own, sketch: undefined });
   for (const stored of sketches?.live ?? []) {
@@ -187,14 +190,18 @@ export function joinStates(actors: Actors, a: CounterState, b: CounterState): Co
 }
 
 /** Removes the base and the whole generations that began up to this timestamp, but for the spared ones. */
-export function begunAfter(state: CounterState, upTo: Stamp, isSpared?: (since: Stamp) => boolean): CounterState {
+export function begunAfter(
+  state: CounterState,
+  upTo: Stamp,
+  isSpared?: (since: GenerationName) => boolean,
+): CounterState {
   if (upTo === NO_STAMP) return state;
   const { base, deletion, generations, raises, evictedUpTo } = state;
   return {
     ...state,
     ...(base !== undefined && base.stamp <= upTo ? NO_BASE : undefined),
     deletion: deletion !== undefined && deletion.stamp > upTo ? deletion : undefined,
-    generations: generations.filter(({ since }) => since > upTo || isSpared?.(since)),
+    generations: generations.filter(({ since }) => beginningOf(since) > upTo || isSpared?.(since)),
     raises: raises.filter(({ since }) => since > upTo),
     evictedUpTo: evictedUpTo > upTo ? evictedUpTo : NO_STAMP,
   };
@@ -237,7 +244,7 @@ export function partsOf(actors: Actors, state: CounterState): readonly Part[] {
       if (ofBase) parts.push({ generation, lifetime: ofBase, isDropped });
     } else if (!ofBase || hadEnded(expiry, since)) parts.push({ generation, lifetime: own, isDropped });
   }
-  const newestStart = Math.max(base?.stamp ?? NO_STAMP, state.generations.at(-1)?.since ?? NO_STAMP);
+  const newestStart = Math.max(base?.stamp ?? NO_STAMP, beginningOf(state.generations.at(-1)?.since ?? NO_STAMP));
   return parts.filter(({ lifetime }) => !hadEnded(lifetime, newestStart));
 }
 

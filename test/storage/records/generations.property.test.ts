@@ -221,7 +221,7 @@ function expectFormOf080({ actors }: Stores, record: StoredRecord | undefined): 
   if (record?.counter === undefined) return;
   const { base, deletion, totals, lifetimes } = record.counter;
   expect(lifetimes).toBeUndefined();
-  expect(totals.filter(({ since }) => !Number.isInteger(since))).toEqual([]);
+  expect(totals.filter(({ since }) => !Number.isInteger(since) || since < 0)).toEqual([]);
   for (const dot of record.expiry === undefined ? [] : [base, deletion])
     expect(compareOptionalDots(actors, record.expiry!.dot, dot)).toBeGreaterThanOrEqual(0);
 }
@@ -257,6 +257,25 @@ test('beside 0.8.0, stores hold only records that it could have written, and con
     }),
     RUNS,
   );
+});
+
+test.each([2026, 2060, 2093])('in %i, the end of an old window spares the increments after a DEL', year => {
+  const stores = new Stores();
+  stores.nowMs = Date.UTC(year, 0);
+  stores.incr(0);
+  stores.set(0, undefined);
+  stores.incr(0);
+  stores.expire(0, 5 * STEP_MS);
+  stores.converge();
+  stores.set(0, undefined);
+  stores.incr(0);
+  for (let window = 0; window < 3; window++) {
+    stores.nowMs += 10 * STEP_MS;
+    stores.incr(2);
+    stores.expire(2, 5 * STEP_MS);
+  }
+  stores.nowMs += 10 * STEP_MS;
+  expect(stores.converge()).toBe(1);
 });
 
 test('a counter with lifetimes that ends early is malformed', () => {
