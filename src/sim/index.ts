@@ -8,6 +8,7 @@ import { smallNodesOf } from './small-nodes.ts';
 import { TransactionWorkload } from './transactions/transaction-workload.ts';
 import { LimiterWorkload } from './workloads/limiter-workload.ts';
 import { StringWorkload } from './workloads/string-workload.ts';
+import { TotalsWorkload } from './workloads/totals-workload.ts';
 import type { ReportedWorkload } from './workloads/workload.ts';
 import { hasRegions, nodesIn } from './world/regions.ts';
 import { VirtualWorld } from './world/virtual-world.ts';
@@ -101,6 +102,7 @@ export function simulate(options: Partial<SimulationOptions> = {}): SimulationRe
 }
 
 function workloadOf(world: VirtualWorld, options: SimulationOptions): ReportedWorkload {
+  if (options.workload === 'totals') return new TotalsWorkload(world);
   if (options.workload === 'limiters') return new LimiterWorkload(world);
   if (options.workload === 'transactions') return new TransactionWorkload(world);
   return options.workload === 'fields' ? new FieldWorkload(world, options) : new StringWorkload(world, options);

@@ -18,13 +18,14 @@ const NAMES = [
   'flushes',
   'counters',
   'limiters',
+  'totals',
   'fields',
   'cache',
   'transactions',
 ] as const;
 /**
- * `fields` exercises hashes, sets and sorted sets, `transactions` scripts, `MULTI` and `coordinator: first`, and
- * `limiters` counters with TTLs. The others exercise strings, `cache` with eviction.
+ * `fields` exercises hashes, sets and sorted sets, `transactions` scripts, `MULTI` and `coordinator: first`,
+ * `limiters` counters with TTLs, and `totals` counters that outlive many processes. The others exercise strings, `cache` with eviction.
  */
 export const WORKLOADS: readonly WorkloadName[] = NAMES;
 export type WorkloadName = (typeof NAMES)[number];

@@ -45,6 +45,9 @@ const CONVERGE_BOUND_MS = 45_000;
 const RELAY_BOUND_MS = 500;
 /** Timeout for collecting all tombstones: a few rounds of collection. */
 const COLLECT_BOUND_MS = 60_000;
+/** The rest before `Workload.hasRested`: several rounds of anti-entropy. */
+const REST_MS = 75_000;
+const REPEATED_CRASHES = 3;
 /** Timeout for the digests of converged replicas to match. */
 const CONVERGED_BOUND_MS = 30_000;
 /** Timeout for the last replies. */
@@ -54,7 +57,7 @@ const INSPECTION_MS = 250;
 /** Gives ring changes their own random stream, so that runs without them are unaffected. */
 const CHURN_SALT = 0x5eed;
 const REGIONS_SALT = 0x4e61;
-/** How long clients run before a region is lost, and the length of the storm in which it is forgotten. */
+/** How long clients run before a region or process is lost, and the length of the storm in which it is forgotten. */
 const BEFORE_LOSS_MS = 1_000;
 const AFTER_LOSS_MS = 6_000;
 /** The connections of an exited process are reset within this time. */
@@ -128,6 +131,31 @@ export class Simulation {
     else this.#storm(lengthMs, false);
     this.#heal();
     if (betweenMs > 0 && !this.#world.isDone) this.#betweenFaults(betweenMs);
+    if (this.#workload.hasRested !== undefined && !this.#world.isDone) this.#afterRest();
+  }
+
+  #afterRest(): void {
+    if (this.#options.faults.crash > 0) this.#crashRepeatedly();
+    this.#world.pass(REST_MS);
+    this.#workload.hasRested!();
+    this.#startClients();
+    this.#storm(AFTERMATH_MS, false);
+    this.#heal();
+  }
+
+  /** A storm seldom ends several processes of one node. */
+  #crashRepeatedly(): void {
+    const world = this.#world;
+    const index = randomElement(world.random, world.machines.intendedMembers())!;
+    this.#startClients();
+    for (let i = 0; i < REPEATED_CRASHES && !world.isDone; i++) {
+      world.pass(BEFORE_LOSS_MS);
+      this.#end(index, 'crash', false);
+      world.pass(RESET_MS);
+      world.machines.start(index);
+      this.#settle('a restart');
+    }
+    this.#heal();
   }
 
   #betweenFaults(ms: number): void {

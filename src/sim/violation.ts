@@ -8,6 +8,7 @@
  * - `invented-value`: a client read a value that no client wrote to that key.
  * - `wrong-sum`: a counter lacks an acknowledged increment, or has one twice.
  * - `lost-ttl`: a counter never expires, although each of its generations began with a TTL.
+ * - `not-folded`: a counter keeps a total for each earlier process of a node, although that node has had time to fold.
  * - `not-linearizable`: between faults, no order of a slot's writes explains their replies.
  * - `dot-reused`: one dot identifies two values (invariant 1).
  * - `two-coordinators`: two actors timestamped one write.
@@ -39,6 +40,7 @@ export type ViolationKind =
   | 'invented-value'
   | 'wrong-sum'
   | 'lost-ttl'
+  | 'not-folded'
   | 'not-linearizable'
   | 'dot-reused'
   | 'two-coordinators'

@@ -121,6 +121,20 @@ describe.each([0, 1, 2])('A counter in database %i', db => {
     expect(asks[0]!('GETDEL k', 'INCRBY other 1000')).toBe(`${bulk('1000')}:1000\r\n`);
   });
 
+  it('accepts increments from a node that can fold 1,000 totals of its earlier processes', SLOW, () => {
+    const bytes = Buffer.from('k');
+    for (const name of NAMES) {
+      const { store, actors } = storeIn(nodes.nodes.get(name)!, db);
+      for (let i = 0; i < 1_000; i++) {
+        const dot = { actor: actors.intern(`n1.old${i}`), stamp: i + 1 };
+        store.addUnits(slotOf(bytes), store.hashOf(bytes), bytes, 10n ** 17n, dot, 0);
+      }
+    }
+    nodes.advance(60_000);
+    expect(asks[0]!('INCR k')).toBe(':1001\r\n');
+    expectEverywhere('GET k', bulk('1001'));
+  });
+
   it('keeps its increments across a restart from disk', SLOW, () => {
     const keyspaces = ALL.keyspaces!.map(each => ({ ...each, durability: 'sync' as const }));
     nodes = three({ keyspaces });

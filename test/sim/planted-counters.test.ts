@@ -1,8 +1,10 @@
 // @module-tag slow
 import { describe, expect, test } from 'vitest';
+import { EarlierProcesses } from '../../src/keyspaces/earlier-processes.ts';
 import { WriteCoordinator } from '../../src/keyspaces/leaderless/coordinator/write-coordinator.ts';
 import { ForwardMessages } from '../../src/keyspaces/wire/forward-messages.ts';
 import { DEFAULT_RATES, NO_FAULTS } from '../../src/sim/index.ts';
+import { CounterCodec } from '../../src/storage/records/counter-codec.ts';
 import { plant } from '../support/plant.ts';
 import { plantOneExpiry } from '../support/planted-generations.ts';
 import { expectCaught } from './planting.ts';
@@ -66,5 +68,38 @@ describe('counters with TTLs', () => {
   test('the simulator catches an increment that erases a counter after a missed PERSIST', () => {
     plantOneExpiry();
     expectCaught('wrong-sum', { ...PARTITIONS, keyspaces: [0] }, ['lost-ttl']);
+  });
+});
+
+describe('counters that outlive many processes', () => {
+  const TOTALS = { workload: 'totals', nodes: 3, keyspaces: [0, 1, 2], clients: 6, durationMs: 10_000 } as const;
+  const CRASHES = { ...TOTALS, faults: { ...NO_FAULTS, crash: 40, partition: 20 } };
+
+  test('are folded, and keep their sums', () => {
+    expect(expectSound(1, CRASHES).writesFoundAgain).toBeGreaterThan(5);
+  });
+
+  for (const seed of seedRange(100, 1))
+    test(`keep their sums on disks under all faults: seed ${seed}`, () => {
+      expectSound(seed, { ...TOTALS, nodes: 5, keyspaces: [4, 7, 8, 10], clients: 8 });
+    });
+
+  test('the simulator catches totals that are never folded', () => {
+    plant(EarlierProcesses.prototype, 'tick', { value: () => {} });
+    expectCaught('not-folded', CRASHES);
+  });
+
+  test('the simulator catches a fold that other replicas add to their totals', () => {
+    const { writeTotals } = CounterCodec.prototype;
+    plant(CounterCodec.prototype, 'writeTotals', {
+      value: function (this: CounterCodec, ...[out, totals]: Parameters<typeof writeTotals>): void {
+        writeTotals.call(
+          this,
+          out,
+          totals.map(total => ({ ...total, isFolded: false })),
+        );
+      },
+    });
+    expectCaught('wrong-sum', { ...CRASHES, keyspaces: [1] });
   });
 });

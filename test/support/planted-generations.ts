@@ -1,3 +1,5 @@
+import { ReplicaExchange } from '../../src/keyspaces/leaderless/anti-entropy/replica-exchange.ts';
+import { Stability } from '../../src/keyspaces/mirror/stability.ts';
 import { RecordStore } from '../../src/storage/record-store.ts';
 import { begunAfter, recordOf, stateOf } from '../../src/storage/records/generations.ts';
 import { RecordMerger } from '../../src/storage/records/record-merger.ts';
@@ -22,4 +24,9 @@ export function plantDeletionOfGenerations(): void {
       return this.find(slot, hash, key);
     },
   });
+}
+
+/** A process folds its predecessors' totals without waiting for the other replicas. */
+export function plantFoldingAtOnce(): void {
+  for (const { prototype } of [ReplicaExchange, Stability]) plant(prototype, 'hasSpread', { value: () => true });
 }

@@ -1,5 +1,6 @@
 import { assert } from '../../lib/assert.ts';
 import { fnv1a } from '../../lib/fnv1a.ts';
+import { nodeOfActor } from '../../lib/identifier.ts';
 
 /** A process-local handle for an actor. Never sent, and not ordered by `<`: use `Actors.compare`. */
 export type ActorIndex = number;
@@ -15,6 +16,9 @@ export class Actors {
   readonly #indexes = new Map<string, ActorIndex>();
   /** A 32-bit hash of each actor's name, for digests. */
   readonly #words: number[] = [];
+  /** The known actors of each node, by its name and by each of them. */
+  readonly #byNode = new Map<string, ActorIndex[]>();
+  readonly #ofSameNode: (readonly ActorIndex[])[] = [];
 
   /** Returns the actor's index, and assigns one to an unknown actor. */
   intern(actor: string): ActorIndex {
@@ -25,6 +29,9 @@ export class Actors {
     this.#indexes.set(actor, index);
     const word = fnv1a(actor);
     this.#words.push(word);
+    const ofNode = this.#byNode.getOrInsert(nodeOfActor(actor), []);
+    ofNode.push(index);
+    this.#ofSameNode.push(ofNode);
     return index;
   }
 
@@ -42,6 +49,15 @@ export class Actors {
   /** A 32-bit hash of the actor's name, the same on every node. */
   wordOf(index: ActorIndex): number {
     return this.#words[index]!;
+  }
+
+  isSameNode(a: ActorIndex, b: ActorIndex): boolean {
+    return this.#ofSameNode[a] === this.#ofSameNode[b];
+  }
+
+  /** How many actors of this one's node are known, including itself. */
+  countOfNode(index: ActorIndex): number {
+    return this.#ofSameNode[index]!.length;
   }
 
   /** Breaks ties between equal timestamps, in the same way on every node. */

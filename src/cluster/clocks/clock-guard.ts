@@ -14,6 +14,9 @@ export interface ClockStatus {
   readonly majority?: MajorityStatus;
 }
 
+/** Two clocks may each be off by `max-clock-drift`, and the estimate of that has an error too. */
+export const DRIFTS_OF_MARGIN = 3;
+
 /** If the wall clock has moved by more than this since the last check, it may have been set and is checked again. */
 const REJUDGE_MS = 100;
 

@@ -7,6 +7,7 @@ import { assert } from '../../lib/assert.ts';
 import { clientKeyOf } from '../../lib/field-key.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { runAllSteps, type Steps } from '../../lib/steps.ts';
+import { EarlierProcesses } from '../earlier-processes.ts';
 import type { Engine, EngineMembership, NextEpoch, ReplicaRepair, Sharding, TransferProgress } from '../engine.ts';
 import type { EngineHost, TransactionHost } from '../engine-host.ts';
 import type { EngineGauges, ReplicationLag } from '../engine-stats.ts';
@@ -24,6 +25,7 @@ import { AntiEntropy, type AntiEntropyOptions } from './anti-entropy/anti-entrop
 import { CatchUp } from './anti-entropy/catch-up.ts';
 import { ConvergenceCheck } from './anti-entropy/convergence-check.ts';
 import { OwnershipHandoff } from './anti-entropy/ownership-handoff.ts';
+import { ReplicaExchange } from './anti-entropy/replica-exchange.ts';
 import { CollectionSweeper } from './coordinator/collection-sweeper.ts';
 import { Coordinator } from './coordinator/coordinator.ts';
 import { FirstOwners } from './coordinator/first-owners.ts';
@@ -104,6 +106,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   readonly #router: MessageRouter;
   readonly #batchedWrites: BatchedWrites;
   readonly #prematurelyExpired: readonly PrematurelyExpired[];
+  readonly #earlierProcesses: readonly EarlierProcesses[];
   readonly #host: EngineHost;
   /** The awaited members at the last call of `progress` on the current ring. */
   #lastAwaited: readonly Peer[] = [];
@@ -154,6 +157,9 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       },
       whenDurable: done => host.whenDurable(done),
     });
+    this.#earlierProcesses = keyspaces.map(
+      keyspace => new EarlierProcesses(keyspace, host, new ReplicaExchange(this.context, keyspace, this.barrier)),
+    );
     this.collectingReplica = new CollectingReplica(this.context, this.barrier);
     this.collector = new TombstoneCollector(this.context, this.collectingReplica, options.collector);
     this.replica = new Replica(this.context, this.coordinator.replicator.relay, this.flushes);
@@ -206,6 +212,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.collector.ringChanged();
     if (hasSameRing) for (const { placement } of this.keyspaces.values()) placement.extendTo(topology.epoch);
     else this.#placeKeyspaces(placements);
+    if (!hasSameRing) for (const each of this.#earlierProcesses) each.restart();
     this.firstOwners.ringChanged();
     // This completes client operations, whose clients may start new ones at once, so it must follow the new placement.
     for (const peer of removed) this.linkDown(peer);
@@ -287,6 +294,8 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.forwarder.onLinkDown(peer);
     this.barrier.abort();
     this.collector.onLinkDown(peer);
+    // The peer may return without what it has reported.
+    for (const each of this.#earlierProcesses) if (each.isWaiting) each.restart();
     this.convergence.onLinkDown(peer);
     this.flushes.linkDown(peer);
     for (const polls of this.#polls) polls.linkDown();
@@ -310,6 +319,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.handoff.tick();
     this.barrier.tick();
     this.collector.tick();
+    for (const each of this.#earlierProcesses) each.tick();
     this.convergence.tick();
     this.flushes.tick();
     for (const polls of this.#polls) polls.tick();

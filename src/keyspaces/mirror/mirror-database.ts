@@ -31,6 +31,7 @@ import type { SweepStep } from '../crdt/crdt-collections.ts';
 import type { Sweep } from '../crdt/expired-collections.ts';
 import { bytesAddedBy, deletionOf } from '../crdt/record-changes.ts';
 import { type ConvergenceResult, type KeyedDatabase, NEEDS_PEERS } from '../database.ts';
+import { EarlierProcesses } from '../earlier-processes.ts';
 import type { NextEpoch } from '../engine.ts';
 import type { EngineHost, TransactionHost } from '../engine-host.ts';
 import type { EvictorPorts } from '../eviction/record-evictor.ts';
@@ -80,6 +81,7 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
   readonly #stability: Stability;
+  readonly #earlierProcesses: EarlierProcesses;
   readonly #comparison: Comparison;
   readonly #tombstones: StableTombstones;
   readonly #waiting: WaitingOperations;
@@ -103,6 +105,7 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
     this.digestCheck = new DigestCheck(this.keyspace, host, this.gossip);
     this.#stability = new Stability(this.keyspace, host, this.gossip, this.#lock);
     this.#comparison = new Comparison(this.keyspace, host, this.gossip, this.#lock.clock);
+    this.#earlierProcesses = new EarlierProcesses(this.keyspace, host, this.#stability);
     this.#tombstones = new StableTombstones(this.keyspace, this.#stability, host.clock);
     this.keyspace.start(this.#evictorPorts(), (key, work) =>
       work === 'owed' ? this.#writeOwed(key) : this.#sweep(key),
@@ -134,6 +137,7 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
     this.departure.adopt(topology, members.peers);
     this.#lock.whenFree(() => this.gossip.setPeers(members.peers, topology));
     this.#stability.setPeers(members.peers);
+    this.#earlierProcesses.restart();
   }
 
   linkDown(peer: Peer): void {
@@ -182,6 +186,7 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
     this.gossip.tick();
     this.digestCheck.tick();
     this.#stability.tick();
+    this.#earlierProcesses.tick();
     this.#comparison.tick(this.#peers());
     this.#tombstones.tick(this.gossip.collectableUpTo);
     this.keyspace.maintenance.tick();

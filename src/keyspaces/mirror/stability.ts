@@ -2,6 +2,7 @@ import { type Stamp, stampAt } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { Polls } from '../../cluster/peers/polls.ts';
 import { CONFIRMATION_TIMEOUT_MS } from '../durability.ts';
+import type { Exchange } from '../earlier-processes.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { firstOperationId } from '../operation-id.ts';
 import type { Gossip } from './gossip.ts';
@@ -51,7 +52,7 @@ interface Survey {
  *
  * While a member is down, no survey completes, and tombstones are kept.
  */
-export class Stability {
+export class Stability implements Exchange {
   readonly #keyspace: MirrorKeyspace;
   readonly #host: EngineHost;
   readonly #gossip: Gossip;
@@ -94,6 +95,12 @@ export class Stability {
   /** Keeps surveying until this timestamp is stable, even without writes. */
   reach(stamp: Stamp): void {
     this.#awaited = Math.max(this.#awaited, stamp);
+  }
+
+  hasSpread(upTo: Stamp): boolean {
+    this.reach(upTo);
+    const { isComplete, stableUpTo, summary } = this.#keyspace;
+    return isComplete && Math.min(stableUpTo, summary.base) >= upTo;
   }
 
   tick(): void {

@@ -94,7 +94,7 @@ export const SINCE = {
   requestDeadlines: 8, // A request can have a Unix time after which it does not run.
   batchedAcks: 8, // A replica acknowledges the records of a batch in one message.
   deltas: 8, // A coordinator replicates only the changed ranges of a large string.
-  generations: 8, // The parts of a counter or HyperLogLog can have their own expiries.
+  generations: 8, // The parts of a counter or HyperLogLog can have their own expiries, and totals can be folded.
   largeCollections: 8, // A CRDT collection has any size, and a deletion register deletes its fields.
   announcedPauses: 8, // A first owner tells the others for how long a transaction may keep it silent.
   slotVectors: 8, // A write names its writer's previous one in the slot, and sessions are vectors of slots.

@@ -22,7 +22,7 @@ const CLASSES_OF = {
   counters: ['counted', 'counted', 'counted', 'deleted'],
   cache: ['kept', 'deleted', 'kept', 'expiring'],
 } as const satisfies Readonly<
-  Record<Exclude<WorkloadName, 'fields' | 'limiters' | 'transactions'>, readonly KeyClass[]>
+  Record<Exclude<WorkloadName, 'fields' | 'limiters' | 'totals' | 'transactions'>, readonly KeyClass[]>
 >;
 
 /** The share of each command, in percent. */
@@ -91,7 +91,7 @@ export interface StringRequest {
 /** The names of the keys in every keyspace. A third of them share three hash tags. */
 export function keyNames(count: number, workload: WorkloadName): readonly string[] {
   assert(
-    workload !== 'fields' && workload !== 'limiters' && workload !== 'transactions',
+    workload !== 'fields' && workload !== 'limiters' && workload !== 'totals' && workload !== 'transactions',
     `The workload ${workload} has its own keys`,
   );
   const classes = CLASSES_OF[workload];

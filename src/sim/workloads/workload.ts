@@ -24,6 +24,11 @@ export interface Workload {
    * from this call until `checkConverged`. The clients have stopped, and the replicas have converged.
    */
   beginBetweenFaults?(): void;
+  /**
+   * Only for a workload that checks background work. Each of its rounds ends with several crashes of one node, a rest
+   * without clients and faults, this call, and another storm.
+   */
+  hasRested?(): void;
   /** @param index the number of the client, from 0. */
   behaviourOf(index: number, random: SeededRandom): Behaviour;
 }

@@ -26,6 +26,9 @@ const LIFETIMES = 32;
 const [HAS_BASE_VALUE, NEWEST_ALONE] = [1, 2];
 const [PRESENT, DROPPED] = [1, 2];
 
+/** In the count of totals: each is followed by a byte that says whether it is folded. 0.8.0 cannot decode that. */
+const HAS_FOLDED = 0x8000;
+
 /** A total has at least an actor of one byte, three timestamps, and two integers. */
 const LEAST_TOTAL_BYTES = 28;
 
@@ -40,7 +43,7 @@ interface DotCodec {
  *
  *     flags u8 (1 base, 2 on a value, 4 the base's value, 8 deletion, 16 sketches, 32 lifetimes)
  *     · [base: dot] · [deletion: dot] · [value: u16 length, bytes]
- *     · u16 × (dot of the last increment, since f64, sum, timestamp f64 and sum that was replaced)
+ *     · u16 × (dot of the last increment, since f64, sum, timestamp f64 and sum that was replaced, [is folded u8])
  *     · [sketches: evicted up to f64, u16 × (since: dot, checksum u32, is the value u8, registers: u16 length, bytes)]
  *     · [lifetimes: mark f64, ended up to f64, early end f64, flags u8, lifetime, u16 × lifetime]
  *
@@ -102,13 +105,15 @@ export class CounterCodec {
   }
 
   writeTotals(out: ByteWriter, totals: readonly ActorTotal[]): void {
-    out.u16(totals.length);
-    for (const { actor, stamp, since, sum, replacedStamp, replaced } of totals) {
+    const hasFolded = totals.some(({ isFolded }) => isFolded);
+    out.u16(totals.length | (hasFolded ? HAS_FOLDED : 0));
+    for (const { actor, stamp, since, sum, replacedStamp, replaced, isFolded } of totals) {
       this.#dots.writeDot(out, actor, stamp);
       out.f64(since);
       writeSum(out, sum);
       out.f64(replacedStamp);
       writeSum(out, replaced);
+      if (hasFolded) out.u8(isFolded ? 1 : 0);
     }
   }
 
@@ -157,7 +162,8 @@ export class CounterCodec {
 
   readTotals(input: ByteReader): readonly ActorTotal[] {
     const totals: ActorTotal[] = [];
-    const count = input.u16();
+    const header = input.u16();
+    const count = header & ~HAS_FOLDED;
     if (count * LEAST_TOTAL_BYTES > input.remaining)
       throw new MalformedMessageError(
         `Cannot read a counter: ${count} totals do not fit into ${input.remaining} bytes`,
@@ -166,7 +172,9 @@ export class CounterCodec {
       const { actor, stamp } = this.#dots.readDot(input);
       const [since, sum] = [readSince(input), readSum(input)];
       const replacedStamp = this.#dots.readStamp(input);
-      totals.push({ actor, since, sum, stamp, replaced: readSum(input), replacedStamp });
+      const replaced = readSum(input);
+      const isFolded = (header & HAS_FOLDED) !== 0 && input.u8() === 1;
+      totals.push({ actor, since, sum, stamp, replaced, replacedStamp, isFolded });
     }
     return totals;
   }

@@ -1,6 +1,6 @@
 import type { ActorIndex, Actors } from '../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
-import type { Dot } from '../../cluster/clocks/vector-clock.ts';
+import { compareDots, type Dot } from '../../cluster/clocks/vector-clock.ts';
 import { asBuffer } from '../../lib/own-bytes.ts';
 import { parseUnits, textOfUnits } from '../../protocol/redis/decimals.ts';
 import { toggleInto } from '../merkle/contribution.ts';
@@ -22,6 +22,8 @@ export interface ActorTotal {
    */
   readonly replaced: bigint;
   readonly replacedStamp: Stamp;
+  /** Whether it has absorbed the older totals of its node, whose processes have ended like its own (`folding.ts`). */
+  readonly isFolded: boolean;
 }
 
 /** The expiry of one part of a counter: a last-writer-wins register. */
@@ -82,7 +84,7 @@ export interface Counter {
   readonly mark: number;
 }
 
-/** Limits the totals per counter. A total stays until the key's tombstone is collected, or its generation has ended. */
+/** Limits the totals per counter. Folding leaves two for each node that has ever incremented a generation. */
 export const MAX_TOTALS = 1_000;
 
 /** A longer value is not a number. Redis has the same limit for floats (object.c, `getLongDoubleFromObject`). */
@@ -172,7 +174,10 @@ export function compareTotals(actors: Actors, a: ActorTotal, b: ActorTotal): num
   return actors.compare(a.actor, b.actor) || compareNames(a.since, b.since);
 }
 
-/** The CRDT merge of two lists of totals: for each actor and generation, the latest sum and the latest reset. */
+/**
+ * The CRDT merge of two lists of totals: for each actor and generation, the latest sum and the latest reset. What a folded
+ * total has absorbed is left out.
+ */
 export function joinTotals(actors: Actors, a: readonly ActorTotal[], b: readonly ActorTotal[]): readonly ActorTotal[] {
   if (a.length === 0 || b.length === 0) return a.length === 0 ? b : a;
   const joined: ActorTotal[] = [];
@@ -182,20 +187,34 @@ export function joinTotals(actors: Actors, a: readonly ActorTotal[], b: readonly
     else if (last.since === total.since) joined[joined.length - 1] = joinTotal(last, total);
     else joined[joined.length - (isRaise(last) && isRaise(total) ? 1 : 0)] = total;
   }
-  return joined;
+  if (!joined.some(({ isFolded }) => isFolded)) return joined;
+  const folded = joined.filter(({ isFolded }) => isFolded);
+  return joined.filter(total => !folded.some(later => isPredecessor(actors, total, later)));
+}
+
+/** Whether `total` is older than `later` and of the same node, and both are raises or belong to one generation. */
+export function isPredecessor(actors: Actors, total: ActorTotal, later: ActorTotal): boolean {
+  if (!actors.isSameNode(total.actor, later.actor) || compareDots(actors, total, later) >= 0) return false;
+  return isRaise(later) ? isRaise(total) : total.since === later.since && !isRaise(total);
 }
 
 /** Whether `joinTotals` would add nothing to `a`. */
 export function includesTotals(a: readonly ActorTotal[], b: readonly ActorTotal[]): boolean {
   const includes = (x: ActorTotal, y: ActorTotal): boolean =>
-    x.actor === y.actor && x.since === y.since && x.stamp >= y.stamp && x.replacedStamp >= y.replacedStamp;
+    x.actor === y.actor && x.since === y.since && compareSums(x, y) >= 0 && x.replacedStamp >= y.replacedStamp;
   return b.every(y => a.some(x => includes(x, y)));
 }
 
+/** Orders the versions of one total. Two folds differ only if one has followed a reset, after which no sum counts. */
+function compareSums(a: ActorTotal, b: ActorTotal): number {
+  return a.stamp - b.stamp || Number(a.isFolded) - Number(b.isFolded) || Number(a.sum > b.sum) - Number(a.sum < b.sum);
+}
+
 function joinTotal(a: ActorTotal, b: ActorTotal): ActorTotal {
-  const { sum, stamp } = a.stamp >= b.stamp ? a : b;
+  const { sum, stamp, isFolded } = compareSums(a, b) >= 0 ? a : b;
   const { replaced, replacedStamp } = a.replacedStamp >= b.replacedStamp ? a : b;
-  return { actor: a.actor, since: a.since, sum, stamp, replaced, replacedStamp };
+  const isReset = replacedStamp === stamp;
+  return { actor: a.actor, since: a.since, sum, stamp, replaced: isReset ? sum : replaced, replacedStamp, isFolded };
 }
 
 /** Resets all totals, for a write that has observed them and replaces the value. */
@@ -217,12 +236,12 @@ export function addUnits(
     // A total that begins with a sum of 0 would pass for a raise once it is reset.
     const replaced = units === 0n ? 1n : 0n;
     return joinTotals(actors, totals, [
-      { actor, since, sum: units + replaced, stamp, replaced, replacedStamp: NO_STAMP },
+      { actor, since, sum: units + replaced, stamp, replaced, replacedStamp: NO_STAMP, isFolded: false },
     ]);
   }
   const { sum, replaced, replacedStamp } = held;
   return totals.map(total =>
-    total === held ? { actor, since, sum: sum + units, stamp, replaced, replacedStamp } : total,
+    total === held ? { actor, since, sum: sum + units, stamp, replaced, replacedStamp, isFolded: false } : total,
   );
 }
 
@@ -231,7 +250,7 @@ export function addUnits(
  * it adds nothing to a number. It belongs to no generation, and supersedes the one for the actor's previous write.
  */
 export function totalOfRaise({ actor, stamp }: Dot): ActorTotal {
-  return { actor, since: stamp, sum: 0n, stamp, replaced: 0n, replacedStamp: stamp };
+  return { actor, since: stamp, sum: 0n, stamp, replaced: 0n, replacedStamp: stamp, isFolded: false };
 }
 
 export function isRaise({ since, stamp, replacedStamp, sum }: ActorTotal): boolean {

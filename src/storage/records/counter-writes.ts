@@ -21,6 +21,7 @@ import {
   totalOfRaise,
   valueOnBase,
 } from './counter-crdt.ts';
+import { folded } from './folding.ts';
 import {
   begunAfter,
   type CounterState,
@@ -48,6 +49,8 @@ export interface Update {
   readonly wallMs: number;
   /** Whether the result will be `flattened`. */
   readonly isFlat: boolean;
+  /** The totals of this node's earlier processes are `folded` up to this timestamp. */
+  readonly foldsUpTo: Stamp;
 }
 
 /** Returns the record after an increment. It has the increment's dot, and the caller fills in its vector. */
@@ -60,7 +63,7 @@ export function withIncrement(
   const isLive = held?.value !== undefined && endOf(held.expiry) > update.wallMs;
   const isSimple = held?.counter?.sketches === undefined && held?.counter?.lifetimes?.isNewestAlone !== false;
   if (held === undefined || (isLive && isSimple)) return withSimpleIncrement(actors, held, update, units);
-  const { dot, isFlat } = update;
+  const { dot, isFlat, foldsUpTo } = update;
   const state = asFound(actors, held, update);
   const { base, target } = targetsOf(
     actors,
@@ -86,7 +89,7 @@ export function withIncrement(
   const written = {
     since,
     lifetime,
-    totals: addUnits(actors, before?.totals ?? [], since, dot, units),
+    totals: folded(actors, addUnits(actors, before?.totals ?? [], since, dot, units), dot, foldsUpTo),
     sketch: undefined,
   };
   const generations = joinGenerations(actors, state.generations, [...reused, written]);
@@ -116,7 +119,7 @@ function sinceToOpen(
 function withSimpleIncrement(
   actors: Actors,
   held: StoredRecord | undefined,
-  { dot, isFlat }: Update,
+  { dot, isFlat, foldsUpTo }: Update,
   units: bigint,
 ): StoredRecord {
   const old = held?.counter;
@@ -129,7 +132,7 @@ function withSimpleIncrement(
     : lifetimes !== undefined
       ? newestSinceOf(before)
       : sinceToJoin(before, dot, isOnValue ? base : undefined);
-  const totals = addUnits(actors, before, since, dot, units);
+  const totals = folded(actors, addUnits(actors, before, since, dot, units), dot, foldsUpTo);
   const current = lifetimes === undefined ? totals : totals.filter(total => total.since === since);
   const hasBase = isOnValue && lifetimes === undefined;
   const { value, baseValue } = valueOnBase(hasBase ? (old?.baseValue ?? held!.value) : undefined, current);
@@ -181,8 +184,9 @@ export function withRaise(
   const generations = joinGenerations(actors, state.generations, [
     { since: since.stamp, lifetime, totals: [], sketch },
   ]);
-  const raises = joinTotals(actors, state.raises, [totalOfRaise(update.dot)]);
-  return { dot: update.dot, vector: EMPTY_VECTOR, ...recordOf(actors, { ...state, generations, raises }) };
+  const { dot, foldsUpTo } = update;
+  const raises = folded(actors, joinTotals(actors, state.raises, [totalOfRaise(dot)]), dot, foldsUpTo);
+  return { dot, vector: EMPTY_VECTOR, ...recordOf(actors, { ...state, generations, raises }) };
 }
 
 /**

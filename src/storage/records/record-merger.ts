@@ -28,7 +28,7 @@ export class RecordMerger {
   #changed = false;
   #isConflict = false;
   readonly #allowsLifetimes: () => boolean;
-  /** A node that has written `Lifetimes` or a lasting generation knew that all members decode them. */
+  /** A node that has written `Lifetimes`, a lasting generation or a fold knew that all members decode them. */
   #hasSeenLifetimes = false;
 
   /** @param allowsLifetimes as for `RecordStore`. */
@@ -46,7 +46,8 @@ export class RecordMerger {
   /** Call this with each record that comes from another node or from the disk. */
   observe({ counter }: StoredRecord): void {
     if (counter === undefined || !this.isFlat) return;
-    this.#hasSeenLifetimes = counter.lifetimes !== undefined || counter.totals.some(({ since }) => isLasting(since));
+    this.#hasSeenLifetimes =
+      counter.lifetimes !== undefined || counter.totals.some(({ since, isFolded }) => isLasting(since) || isFolded);
   }
 
   /** The record in a form that every member can decode. */

@@ -156,7 +156,7 @@ function writeShard(disk: Disk, actors: Actors, { id, map, nodeMap, keys }: Shar
 export function recordOf(actors: Actors, { stamp, actor = 'n1.00', value, expiryAtMs, adds }: Version): StoredRecord {
   const dot = { actor: actors.intern(actor), stamp };
   if (adds !== undefined) {
-    const update = { dot, wallMs: 0, isFlat: false };
+    const update = { dot, wallMs: 0, isFlat: false, foldsUpTo: 0 };
     const counted = withIncrement(actors, undefined, update, unitsIn(Buffer.from(String(adds)))!);
     if (expiryAtMs === undefined) return counted;
     return withExpiry(actors, counted, { dot: { ...dot, stamp: stamp + 1 }, atMs: expiryAtMs });

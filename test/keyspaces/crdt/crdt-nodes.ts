@@ -14,8 +14,8 @@ export class CrdtNodes extends LinkedNodes {
     super({ keyspaces: KEYSPACES, alone: count === 1, ...options }, undefined, count);
   }
 
-  static onDisks(): CrdtNodes {
-    return new CrdtNodes(3, { keyspaces: KEYSPACES.map(policy => ({ ...policy, durability: 'sync' })) });
+  static onDisks(count = 3): CrdtNodes {
+    return new CrdtNodes(count, { keyspaces: KEYSPACES.map(policy => ({ ...policy, durability: 'sync' })) });
   }
 
   /** Kills all nodes at once, a second after the last command, and restarts them. */

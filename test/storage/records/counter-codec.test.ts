@@ -25,7 +25,7 @@ const aSum = fc.integer({ min: 0, max: 2_038 }).chain(bits => {
 test('a sum of any size has the bytes of its format, and is read as it was written', async () => {
   await fc.assert(
     fc.property(aSum, aSum, (sum, replaced) => {
-      const totals = [{ actor: 0, since: 0, sum, stamp: 0, replaced, replacedStamp: 0 }];
+      const totals = [{ actor: 0, since: 0, sum, stamp: 0, replaced, replacedStamp: 0, isFolded: false }];
       const out = new ByteWriter();
       CODEC.writeTotals(out, totals);
       const stamp = '00'.repeat(8);

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect } from 'vitest';
-import { stampAt, wallMsOf } from '../../../src/cluster/clocks/hybrid-clock.ts';
+import { NO_STAMP, type Stamp, stampAt, wallMsOf } from '../../../src/cluster/clocks/hybrid-clock.ts';
 import { type Dot, EMPTY_VECTOR } from '../../../src/cluster/clocks/vector-clock.ts';
 import { parseUnits } from '../../../src/protocol/redis/decimals.ts';
 import {
@@ -11,7 +11,7 @@ import {
 } from '../../../src/storage/records/counter-writes.ts';
 import { mergeRecords } from '../../../src/storage/records/merge-records.ts';
 import { DELETED, NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
-import { someActors } from './records.ts';
+import { restarted, someActors } from './records.ts';
 
 export const REPLICAS = 4;
 const TTL_MS = 1_000;
@@ -37,6 +37,14 @@ function expectedValue(writes: ReadonlySet<Write>): string | undefined {
   return String(pending.reduce((sum, { amount }) => sum + amount, last?.kind === 'set' ? last.amount : 0));
 }
 
+/** A process with predecessors. Its two waits are those of `EarlierProcesses`, and end as early as they can. */
+interface Successor {
+  readonly startedAt: Stamp;
+  /** What it waits for: first that all replicas have these writes, then that it has them. */
+  awaited: readonly Write[];
+  waitsLeft: 0 | 1 | 2;
+}
+
 /** Some replicas of one key, each with its record and a list of all writes that it has. */
 export class Replicas {
   readonly actors = someActors();
@@ -44,7 +52,11 @@ export class Replicas {
   readonly writes: ReadonlySet<Write>[] = new Array(REPLICAS).fill(new Set());
   /** The tombstone that all replicas have had at the same time, where it may be removed. */
   readonly collectable: (StoredRecord | undefined)[] = new Array(REPLICAS).fill(undefined);
+  /** Every record that a replica has had. */
+  readonly history = new Set<StoredRecord>();
   hasExpiries = false;
+  readonly #processes = Array.from({ length: REPLICAS }, (_, at) => at);
+  readonly #successors = new Map<number, Successor>();
   #stamp = 0;
 
   get nowMs(): number {
@@ -52,19 +64,44 @@ export class Replicas {
   }
 
   write(at: number, kind: Write['kind'], amount: number): void {
-    const dot = { actor: at, stamp: ++this.#stamp };
+    const dot = this.#nextDot(at);
     const held = this.records[at];
     const seen = this.writes[at]!;
     this.writes[at] = new Set([...seen, { ...dot, kind, amount, seen }]);
-    if (kind === 'add') return this.#add(dot, amount);
+    if (kind === 'add') return this.#add(at, dot, amount);
     const value = kind === 'set' ? Buffer.from(String(amount)) : undefined;
     const written = { dot, value, vector: EMPTY_VECTOR, expiry: undefined };
     this.records[at] = held?.counter === undefined ? written : withOverwrite(this.actors, held, written);
   }
 
-  #add(dot: Dot, amount: number): void {
-    const update = { dot, wallMs: wallMsOf(dot.stamp), isFlat: false };
-    this.records[dot.actor] = withIncrement(this.actors, this.records[dot.actor], update, parseUnits(String(amount))!);
+  #nextDot(at: number): Dot {
+    return { actor: this.#processes[at]!, stamp: ++this.#stamp };
+  }
+
+  #add(at: number, dot: Dot, amount: number): void {
+    const successor = this.#successors.get(at);
+    const foldsUpTo = successor?.waitsLeft === 0 ? successor.startedAt : NO_STAMP;
+    const update = { dot, wallMs: wallMsOf(dot.stamp), isFlat: false, foldsUpTo };
+    this.records[at] = withIncrement(this.actors, this.records[at], update, parseUnits(String(amount))!);
+  }
+
+  restart(at: number): void {
+    this.#processes[at] = restarted(this.actors, at);
+    const awaited = [...this.writes[at]!].filter(({ actor }) => this.actors.isSameNode(actor, at));
+    this.#successors.set(at, { startedAt: this.#stamp, awaited, waitsLeft: 2 });
+  }
+
+  /** Call this after each step. */
+  stepped(): void {
+    for (const record of this.records) if (record !== undefined) this.history.add(record);
+    for (const [at, successor] of this.#successors) {
+      const hasAwaited = (writes: ReadonlySet<Write>): boolean => successor.awaited.every(write => writes.has(write));
+      if (successor.waitsLeft === 2 && this.writes.every(hasAwaited)) {
+        successor.awaited = this.writes.flatMap(writes => [...writes]);
+        successor.waitsLeft = 1;
+      }
+      if (successor.waitsLeft === 1 && hasAwaited(this.writes[at]!)) successor.waitsLeft = 0;
+    }
   }
 
   /** An `EXPIRE`, or with 0 a `PERSIST`. The model's value is undefined from then on. */
@@ -79,7 +116,7 @@ export class Replicas {
     const atMs = held?.expiry?.atMs ?? NEVER;
     if (held === undefined || atMs <= NEVER) return;
     this.#stamp = Math.max(this.#stamp, stampAt(atMs));
-    if (adds) this.#add({ actor: at, stamp: ++this.#stamp }, 1);
+    if (adds) this.#add(at, this.#nextDot(at), 1);
     else if (held.counter === undefined) this.records[at] = { ...held, value: undefined };
     else this.records[at] = withoutExpired(this.actors, held, atMs);
   }
@@ -92,7 +129,7 @@ export class Replicas {
   #setExpiry(at: number, atMs: number): void {
     const held = this.records[at];
     if (held?.value === undefined) return;
-    const expiry = { dot: { actor: at, stamp: ++this.#stamp }, atMs };
+    const expiry = { dot: this.#nextDot(at), atMs };
     if (held.counter !== undefined) this.records[at] = withExpiry(this.actors, held, expiry);
     else this.records[at] = { ...held, value: atMs === DELETED ? undefined : held.value, expiry };
     this.hasExpiries = true;
@@ -127,6 +164,8 @@ export class Replicas {
 
 const aPlace = fc.nat(REPLICAS - 1);
 export const aStep = fc.oneof(
+  // A restart and an increment, on few nodes, so that each has several.
+  { weight: 3, arbitrary: fc.tuple(fc.constant('restart' as const), fc.nat(1), fc.integer({ min: -9, max: 9 })) },
   { weight: 6, arbitrary: fc.tuple(fc.constant('add' as const), aPlace, fc.integer({ min: -9, max: 9 })) },
   { weight: 2, arbitrary: fc.tuple(fc.constant('set' as const), aPlace, fc.integer({ min: -99, max: 99 })) },
   { weight: 2, arbitrary: fc.tuple(fc.constant('delete' as const), aPlace, fc.constant(0)) },
@@ -142,7 +181,7 @@ export const anExpiryStep = fc.oneof(
 
 export const aFieldDeletion = fc.tuple(fc.constant('delete-field' as const), aPlace, fc.constant(0));
 
-type Step = typeof aStep | typeof anExpiryStep | typeof aFieldDeletion extends fc.Arbitrary<infer T> ? T : never;
+export type Step = typeof aStep | typeof anExpiryStep | typeof aFieldDeletion extends fc.Arbitrary<infer T> ? T : never;
 
 export function run(steps: readonly Step[]): Replicas {
   const replicas = new Replicas();
@@ -156,7 +195,12 @@ export function run(steps: readonly Step[]): Replicas {
     } else if (kind === 'expire') replicas.expire(at, other);
     else if (kind === 'delete-field') replicas.deleteField(at);
     else if (kind === 'pass') replicas.pass(at, other % 2 === 0);
-    else replicas.write(at, kind, other);
+    else if (kind === 'restart') {
+      replicas.restart(at);
+      replicas.stepped();
+      replicas.write(at, 'add', other);
+    } else replicas.write(at, kind, other);
+    replicas.stepped();
     replicas.check(at);
   }
   return replicas;

@@ -5,7 +5,7 @@ import { HyperLogLog, isHyperLogLog, REGISTERS } from '../../../src/protocol/hyp
 import { RecordStore } from '../../../src/storage/record-store.ts';
 import { DELETED, NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
 import { isSameVersion, storedVersionOf } from '../../../src/storage/records/versions.ts';
-import { someActors } from './records.ts';
+import { restarted, someActors } from './records.ts';
 
 export const REPLICAS = 4;
 export const AT = [0, 7, Buffer.from('k')] as const;
@@ -42,6 +42,7 @@ export class Replicas {
   readonly stores = Array.from({ length: REPLICAS }, () => this.newStore());
   readonly #writes: ReadonlySet<Write>[] = new Array(REPLICAS).fill(new Set());
   readonly #clocks: number[] = new Array(REPLICAS).fill(0);
+  readonly #processes = Array.from({ length: REPLICAS }, (_, at) => at);
   #count = 0;
   /** False once a replica has dropped an expired value, which may have been the only copy of an addition. */
   #mustKeep = true;
@@ -59,28 +60,30 @@ export class Replicas {
     const held = recordIn(store);
     if (kind === 'merge') return this.merge(at, n);
     if (kind === 'collect') return this.#collect(at);
+    if (kind === 'restart') return this.#restart(at, n);
     const endMs = held?.expiry !== undefined && held.expiry.atMs > NEVER ? held.expiry.atMs : undefined;
     if (kind === 'recreate' && endMs !== undefined) this.#clocks[at] = Math.max(this.#clocks[at]!, stampAt(endMs));
     this.#clocks[at]! += 1 + n;
     const stamp = this.#clocks[at]!;
-    const [dot, wallMs] = [{ actor: at, stamp }, wallMsOf(stamp)];
+    const actor = this.#processes[at]!;
+    const [dot, wallMs] = [{ actor, stamp }, wallMsOf(stamp)];
     const value = endMs !== undefined && endMs <= wallMs ? undefined : held?.value;
     const ttl = (hasTtl: boolean): number => (hasTtl ? wallMs + TTL_MS : NEVER);
     if ((kind === 'raise' || kind === 'recreate') && (value === undefined || isHyperLogLog(value))) {
       if (endMs !== undefined && value === undefined) this.#log(at, 'expiry');
       store.raise(...AT, raised(value, this.#log(at, 'raise'), n === 2), dot, wallMs);
     } else if (kind === 'set') {
-      store.putValue(...AT, raised(undefined, this.#log(at, 'set'), n === 2), stamp, at, ttl(n === 1));
+      store.putValue(...AT, raised(undefined, this.#log(at, 'set'), n === 2), stamp, actor, ttl(n === 1));
     } else if (kind === 'text' || kind === 'delete') {
       this.#log(at, kind === 'text' ? kind : 'removal');
-      store.putValue(...AT, kind === 'text' ? Buffer.from('12') : undefined, stamp, at, NEVER);
+      store.putValue(...AT, kind === 'text' ? Buffer.from('12') : undefined, stamp, actor, NEVER);
     } else if (kind === 'evict' && value !== undefined) {
       // Before the first addition, an eviction is an expiry like any other.
       this.#log(at, held!.counter === undefined ? 'expiry' : 'removal');
-      store.setExpiry(...AT, DELETED, stamp, at);
+      store.setExpiry(...AT, DELETED, stamp, actor);
     } else if (kind === 'expire' && value !== undefined) {
       this.#log(at, 'extension');
-      store.setExpiry(...AT, ttl(n !== 0), stamp, at);
+      store.setExpiry(...AT, ttl(n !== 0), stamp, actor);
     } else if (kind === 'drop') {
       if (store.expiry.dropExpiredValue(...AT, endMs ?? 0)) this.#mustKeep = false;
     } else if (kind === 'add' && !isHyperLogLog(value ?? Buffer.of())) {
@@ -102,9 +105,24 @@ export class Replicas {
     if (record !== undefined) this.stores[to]!.merge(...AT, record);
   }
 
+  #meet(): void {
+    for (let i = 0; i < 2 * REPLICAS; i++) this.merge((i + 1) % REPLICAS, i % REPLICAS);
+  }
+
+  /** Two more processes add to the key. All replicas then meet, and a third may fold their raises. */
+  #restart(at: number, n: number): void {
+    this.stores[at]!.foldsUpTo = 0;
+    for (let i = 0; i < 3; i++) {
+      this.#processes[at] = restarted(this.actors, at);
+      if (i < 2) this.step(['raise', at, n]);
+    }
+    this.#meet();
+    this.stores[at]!.foldsUpTo = this.#clocks[at]!;
+  }
+
   /** All replicas meet, and one collects a tombstone that they then share. */
   #collect(at: number): void {
-    for (let i = 0; i < 2 * REPLICAS; i++) this.merge((i + 1) % REPLICAS, i % REPLICAS);
+    this.#meet();
     const [first, ...others] = this.stores.map(store => storedVersionOf(store, store.find(...AT)));
     expect(others.every(other => isSameVersion(first, other))).toBe(true);
     if (recordIn(this.stores[at]!)?.value === undefined) this.stores[at]!.remove(...AT);
@@ -149,6 +167,7 @@ const WEIGHTS = {
   drop: 2,
   add: 1,
   collect: 1,
+  restart: 1,
 };
 type Kind = keyof typeof WEIGHTS;
 type Step = readonly [kind: Kind, at: number, n: number];

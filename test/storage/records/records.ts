@@ -4,6 +4,7 @@ import { type ActorIndex, Actors } from '../../../src/cluster/clocks/actors.ts';
 import type { Stamp } from '../../../src/cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../../src/cluster/clocks/vector-clock.ts';
 import { MAX_VECTOR_ENTRIES, type VersionVector } from '../../../src/cluster/clocks/vector-clock.ts';
+import { nodeOfActor } from '../../../src/lib/identifier.ts';
 import { withoutExpired } from '../../../src/storage/records/counter-writes.ts';
 import { endOf, stateOf } from '../../../src/storage/records/generations.ts';
 import type { Expiry, StoredRecord } from '../../../src/storage/records/record.ts';
@@ -15,6 +16,12 @@ export function someActors(): Actors {
   const actors = new Actors();
   for (let i = 0; i < ACTOR_COUNT; i++) actors.intern(`n${(i * 7) % ACTOR_COUNT}.00`);
   return actors;
+}
+
+/** A new process of the actor's node. The order of their names is not that of their starts. */
+export function restarted(actors: Actors, actor: ActorIndex): ActorIndex {
+  const count = actors.countOfNode(actor);
+  return actors.intern(`${nodeOfActor(actors.nameOf(actor))}.${(count * 7) % 10}-${count}`);
 }
 
 /** Few timestamps, so that different actors often have equal ones. */

@@ -1,3 +1,4 @@
+import { NO_STAMP } from '../../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { Log, LogFields } from '../../../lib/ports/log.ts';
 import { childOf, digestOf } from '../../wire/merkle-tree.ts';
@@ -60,7 +61,9 @@ export class SyncResponder {
     const equal = low === root[0] && high === root[1];
     const rebuilding = keyspace.rebuild.slotsLeft > 0;
     const transferring = keyspace.pendingSlots.slotsLeft > 0;
-    const report = keyspace.vectors.marks.reportTo(from);
+    const marks = keyspace.vectors.marks.reportTo(from);
+    // A quarantined counter may have increments that no store has, so the peer must not fold their totals yet.
+    const report = this.#context.quarantine.size === 0 ? marks : { ...marks, floor: NO_STAMP };
     this.#respond(from, pair, () =>
       this.#context.codec.encode(SyncRoot, { round, db, rebuilding, transferring, equal, report }),
     );

@@ -1,4 +1,5 @@
 import type { ActorIndex } from '../../../cluster/clocks/actors.ts';
+import { DRIFTS_OF_MARGIN } from '../../../cluster/clocks/clock-guard.ts';
 import { NO_STAMP, type Stamp, stampAt, TICKS_PER_MS } from '../../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../../cluster/clocks/vector-clock.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
@@ -8,8 +9,6 @@ import { EVERY_SLOT, type VectorEntry } from '../../../storage/records/slot-vect
 import type { Loss, MarkReport } from '../../wire/session-messages.ts';
 import type { NodeView, ReplicaView } from './replica-view.ts';
 
-/** Two clocks may each be off by `max-clock-drift`, and the estimate of that has an error too. */
-const DRIFTS_OF_MARGIN = 3;
 /** A write that is this much older than a mark may still have been in flight. A later arrival counts as a repair. */
 const IN_FLIGHT = 1_000 * TICKS_PER_MS;
 /** How many ended processes, and how many losses, are remembered. */
@@ -101,6 +100,11 @@ export class SyncMarks {
   /** The floor that the rounds of this epoch give. */
   get #lowestFloor(): Stamp {
     return Math.min(...this.#owners.values().map(({ floor }) => floor));
+  }
+
+  /** The lowest floor of all owners, as far as they have reported. Infinite if there is no other. */
+  get commonFloor(): Stamp {
+    return Math.min(this.#lowestFloor, ...this.#owners.values().map(({ report }) => report?.floor ?? NO_STAMP));
   }
 
   /** The peer, or by default every other owner, has all that this replica has up to this timestamp. */
