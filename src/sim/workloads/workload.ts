@@ -26,6 +26,11 @@ export interface Workload {
   beginBetweenFaults?(): void;
   /** Called when the last round has healed. It may run commands of its own. */
   checkAtEnd?(): void;
+  /**
+   * Only for a workload that checks background work. Each of its rounds ends with several crashes of one node, a rest
+   * without clients and faults, this call, and another storm.
+   */
+  hasRested?(): void;
   /** @param index the number of the client, from 0. */
   behaviourOf(index: number, random: SeededRandom): Behaviour;
 }

@@ -1,16 +1,18 @@
 import type { ActorIndex, Actors } from '../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
-import type { Dot } from '../../cluster/clocks/vector-clock.ts';
+import { compareDots, type Dot } from '../../cluster/clocks/vector-clock.ts';
 import { asBuffer } from '../../lib/own-bytes.ts';
 import { parseUnits, textOfUnits } from '../../protocol/redis/decimals.ts';
 import { toggleInto } from '../merkle/contribution.ts';
 import type { Sketches } from './hyperloglog-crdt.ts';
 
+/** Names a generation (`generations.ts`): the timestamp at which it began, negated if it is lasting. */
+export type GenerationName = number;
+
 /** One actor's share of a generation, in units of 10^−17 (`protocol/redis/decimals.ts`). */
 export interface ActorTotal {
   readonly actor: ActorIndex;
-  /** Names the total's generation (`generations.ts`). */
-  readonly since: Stamp;
+  readonly since: GenerationName;
   /** The sum of the actor's increments, and the timestamp of the last one. */
   readonly sum: bigint;
   readonly stamp: Stamp;
@@ -20,6 +22,8 @@ export interface ActorTotal {
    */
   readonly replaced: bigint;
   readonly replacedStamp: Stamp;
+  /** Whether it has absorbed the older totals of its node, whose processes have ended like its own (`folding.ts`). */
+  readonly isFolded: boolean;
 }
 
 /** The expiry of one part of a counter: a last-writer-wins register. */
@@ -80,7 +84,7 @@ export interface Counter {
   readonly mark: number;
 }
 
-/** Limits the totals per counter. A total stays until the key's tombstone is collected, or its generation has ended. */
+/** Limits the totals per counter. Folding leaves two for each node that has ever incremented a generation. */
 export const MAX_TOTALS = 1_000;
 
 /** A longer value is not a number. Redis has the same limit for floats (object.c, `getLongDoubleFromObject`). */
@@ -97,35 +101,36 @@ export function latin1Of(bytes: Uint8Array): string {
 
 /**
  * Names a *lasting* generation, which takes the increments after each `SET` or deletion of a counter. A node that has
- * missed those writes cannot know that it is in use again, so `endedUpTo` spares it. It begins half a tick before the
- * write with this timestamp: no other generation has that name, and a flush removes the two together.
+ * missed those writes cannot know that it is in use again, so `endedUpTo` spares it. It begins with the write that has
+ * this timestamp, so a flush removes the two together.
  */
-export function lastingSince(stamp: Stamp): Stamp {
-  return stamp - 0.5;
+export function lastingSince(stamp: Stamp): GenerationName {
+  return -stamp;
 }
 
-export function isLasting(since: Stamp): boolean {
-  return !Number.isInteger(since);
+export function isLasting(since: GenerationName): boolean {
+  return since < 0;
 }
 
-/** From the year 2059 on, a timestamp has no bit left for half a tick. */
-const LAST_HALVED_STAMP = 2 ** 52;
+export function beginningOf(since: GenerationName): Stamp {
+  return Math.abs(since);
+}
 
-/** Whether the generation may take the increments that follow a later `SET` or deletion. */
-export function isReusable(since: Stamp): boolean {
-  return isLasting(since) || since > LAST_HALVED_STAMP;
+/** Oldest first. A lasting generation precedes the other one that began with the same write. */
+export function compareNames(a: GenerationName, b: GenerationName): number {
+  return beginningOf(a) - beginningOf(b) || a - b;
 }
 
 /** Whether the generation takes the increments that build on the value of this base. */
-export function buildsOn(since: Stamp, base: Dot): boolean {
-  return since === base.stamp || isReusable(since);
+export function buildsOn(since: GenerationName, base: Dot): boolean {
+  return since === base.stamp || isLasting(since);
 }
 
 /** The timestamp of the first write that a record is built on. @param stamp that of the record's dot. */
 export function oldestStampOf(stamp: Stamp, counter: Counter | undefined): Stamp {
   if (counter === undefined) return stamp;
   let oldest = Math.min(stamp, (counter.base ?? counter.deletion)?.stamp ?? stamp);
-  for (const { since } of counter.totals) oldest = Math.min(oldest, Math.ceil(since));
+  for (const { since } of counter.totals) oldest = Math.min(oldest, beginningOf(since));
   return Math.min(oldest, counter.sketches?.live[0]?.since.stamp ?? oldest);
 }
 
@@ -166,10 +171,13 @@ export function valueOnBase(
 }
 
 export function compareTotals(actors: Actors, a: ActorTotal, b: ActorTotal): number {
-  return actors.compare(a.actor, b.actor) || a.since - b.since;
+  return actors.compare(a.actor, b.actor) || compareNames(a.since, b.since);
 }
 
-/** The CRDT merge of two lists of totals: for each actor and generation, the latest sum and the latest reset. */
+/**
+ * The CRDT merge of two lists of totals: for each actor and generation, the latest sum and the latest reset. What a folded
+ * total has absorbed is left out.
+ */
 export function joinTotals(actors: Actors, a: readonly ActorTotal[], b: readonly ActorTotal[]): readonly ActorTotal[] {
   if (a.length === 0 || b.length === 0) return a.length === 0 ? b : a;
   const joined: ActorTotal[] = [];
@@ -179,20 +187,34 @@ export function joinTotals(actors: Actors, a: readonly ActorTotal[], b: readonly
     else if (last.since === total.since) joined[joined.length - 1] = joinTotal(last, total);
     else joined[joined.length - (isRaise(last) && isRaise(total) ? 1 : 0)] = total;
   }
-  return joined;
+  if (!joined.some(({ isFolded }) => isFolded)) return joined;
+  const folded = joined.filter(({ isFolded }) => isFolded);
+  return joined.filter(total => !folded.some(later => isPredecessor(actors, total, later)));
+}
+
+/** Whether `total` is older than `later` and of the same node, and both are raises or belong to one generation. */
+export function isPredecessor(actors: Actors, total: ActorTotal, later: ActorTotal): boolean {
+  if (!actors.isSameNode(total.actor, later.actor) || compareDots(actors, total, later) >= 0) return false;
+  return isRaise(later) ? isRaise(total) : total.since === later.since && !isRaise(total);
 }
 
 /** Whether `joinTotals` would add nothing to `a`. */
 export function includesTotals(a: readonly ActorTotal[], b: readonly ActorTotal[]): boolean {
   const includes = (x: ActorTotal, y: ActorTotal): boolean =>
-    x.actor === y.actor && x.since === y.since && x.stamp >= y.stamp && x.replacedStamp >= y.replacedStamp;
+    x.actor === y.actor && x.since === y.since && compareSums(x, y) >= 0 && x.replacedStamp >= y.replacedStamp;
   return b.every(y => a.some(x => includes(x, y)));
 }
 
+/** Orders the versions of one total. Two folds differ only if one has followed a reset, after which no sum counts. */
+function compareSums(a: ActorTotal, b: ActorTotal): number {
+  return a.stamp - b.stamp || Number(a.isFolded) - Number(b.isFolded) || Number(a.sum > b.sum) - Number(a.sum < b.sum);
+}
+
 function joinTotal(a: ActorTotal, b: ActorTotal): ActorTotal {
-  const { sum, stamp } = a.stamp >= b.stamp ? a : b;
+  const { sum, stamp, isFolded } = compareSums(a, b) >= 0 ? a : b;
   const { replaced, replacedStamp } = a.replacedStamp >= b.replacedStamp ? a : b;
-  return { actor: a.actor, since: a.since, sum, stamp, replaced, replacedStamp };
+  const isReset = replacedStamp === stamp;
+  return { actor: a.actor, since: a.since, sum, stamp, replaced: isReset ? sum : replaced, replacedStamp, isFolded };
 }
 
 /** Resets all totals, for a write that has observed them and replaces the value. */
@@ -205,7 +227,7 @@ export function replaceAll(totals: readonly ActorTotal[]): readonly ActorTotal[]
 export function addUnits(
   actors: Actors,
   totals: readonly ActorTotal[],
-  since: Stamp,
+  since: GenerationName,
   { actor, stamp }: Dot,
   units: bigint,
 ): readonly ActorTotal[] {
@@ -214,12 +236,12 @@ export function addUnits(
     // A total that begins with a sum of 0 would pass for a raise once it is reset.
     const replaced = units === 0n ? 1n : 0n;
     return joinTotals(actors, totals, [
-      { actor, since, sum: units + replaced, stamp, replaced, replacedStamp: NO_STAMP },
+      { actor, since, sum: units + replaced, stamp, replaced, replacedStamp: NO_STAMP, isFolded: false },
     ]);
   }
   const { sum, replaced, replacedStamp } = held;
   return totals.map(total =>
-    total === held ? { actor, since, sum: sum + units, stamp, replaced, replacedStamp } : total,
+    total === held ? { actor, since, sum: sum + units, stamp, replaced, replacedStamp, isFolded: false } : total,
   );
 }
 
@@ -228,7 +250,7 @@ export function addUnits(
  * it adds nothing to a number. It belongs to no generation, and supersedes the one for the actor's previous write.
  */
 export function totalOfRaise({ actor, stamp }: Dot): ActorTotal {
-  return { actor, since: stamp, sum: 0n, stamp, replaced: 0n, replacedStamp: stamp };
+  return { actor, since: stamp, sum: 0n, stamp, replaced: 0n, replacedStamp: stamp, isFolded: false };
 }
 
 export function isRaise({ since, stamp, replacedStamp, sum }: ActorTotal): boolean {
@@ -254,7 +276,7 @@ const NO_LIFETIMES: readonly never[] = [];
 export function markOf(
   actors: Actors,
   { base, isOnValue, totals, sketches }: Pick<Counter, 'base' | 'isOnValue' | 'totals' | 'sketches'>,
-  lifetimes: readonly { readonly since: Stamp; readonly dot: Dot | undefined }[] = NO_LIFETIMES,
+  lifetimes: readonly { readonly since: GenerationName; readonly dot: Dot | undefined }[] = NO_LIFETIMES,
 ): number {
   // A field was set while another node deleted later increments of it. The record's dot then does not identify its
   // value.

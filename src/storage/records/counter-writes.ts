@@ -6,10 +6,11 @@ import {
   type ActorTotal,
   addUnits,
   buildsOn,
+  compareNames,
+  type GenerationName,
   isLasting,
   isPending,
   isRaise,
-  isReusable,
   joinTotals,
   type Lifetime,
   lastingSince,
@@ -20,6 +21,7 @@ import {
   totalOfRaise,
   valueOnBase,
 } from './counter-crdt.ts';
+import { folded } from './folding.ts';
 import {
   begunAfter,
   type CounterState,
@@ -47,6 +49,8 @@ export interface Update {
   readonly wallMs: number;
   /** Whether the result will be `flattened`. */
   readonly isFlat: boolean;
+  /** The totals of this node's earlier processes are `folded` up to this timestamp. */
+  readonly foldsUpTo: Stamp;
 }
 
 /** Returns the record after an increment. It has the increment's dot, and the caller fills in its vector. */
@@ -59,7 +63,7 @@ export function withIncrement(
   const isLive = held?.value !== undefined && endOf(held.expiry) > update.wallMs;
   const isSimple = held?.counter?.sketches === undefined && held?.counter?.lifetimes?.isNewestAlone !== false;
   if (held === undefined || (isLive && isSimple)) return withSimpleIncrement(actors, held, update, units);
-  const { dot, isFlat } = update;
+  const { dot, isFlat, foldsUpTo } = update;
   const state = asFound(actors, held, update);
   const { base, target } = targetsOf(
     actors,
@@ -85,7 +89,7 @@ export function withIncrement(
   const written = {
     since,
     lifetime,
-    totals: addUnits(actors, before?.totals ?? [], since, dot, units),
+    totals: folded(actors, addUnits(actors, before?.totals ?? [], since, dot, units), dot, foldsUpTo),
     sketch: undefined,
   };
   const generations = joinGenerations(actors, state.generations, [...reused, written]);
@@ -99,8 +103,13 @@ export function withIncrement(
  * @param reused the generations that such a write has reset.
  * @param base undefined unless it has a live value.
  */
-function sinceToOpen(state: CounterState, reused: readonly Generation[], base: Dot | undefined, dot: Dot): Stamp {
-  const found = reused.findLast(({ since }) => (base === undefined ? isReusable(since) : buildsOn(since, base)));
+function sinceToOpen(
+  state: CounterState,
+  reused: readonly Generation[],
+  base: Dot | undefined,
+  dot: Dot,
+): GenerationName {
+  const found = reused.findLast(({ since }) => (base === undefined ? isLasting(since) : buildsOn(since, base)));
   if (found !== undefined) return found.since;
   const isFirst = reused.length > 0 && !state.generations.some(({ since }) => isLasting(since));
   return isFirst ? lastingSince((base ?? state.deletion ?? state.base ?? dot).stamp) : (base ?? dot).stamp;
@@ -110,7 +119,7 @@ function sinceToOpen(state: CounterState, reused: readonly Generation[], base: D
 function withSimpleIncrement(
   actors: Actors,
   held: StoredRecord | undefined,
-  { dot, isFlat }: Update,
+  { dot, isFlat, foldsUpTo }: Update,
   units: bigint,
 ): StoredRecord {
   const old = held?.counter;
@@ -123,7 +132,7 @@ function withSimpleIncrement(
     : lifetimes !== undefined
       ? newestSinceOf(before)
       : sinceToJoin(before, dot, isOnValue ? base : undefined);
-  const totals = addUnits(actors, before, since, dot, units);
+  const totals = folded(actors, addUnits(actors, before, since, dot, units), dot, foldsUpTo);
   const current = lifetimes === undefined ? totals : totals.filter(total => total.since === since);
   const hasBase = isOnValue && lifetimes === undefined;
   const { value, baseValue } = valueOnBase(hasBase ? (old?.baseValue ?? held!.value) : undefined, current);
@@ -133,13 +142,13 @@ function withSimpleIncrement(
 }
 
 /** Of generations with one expiry, the one for this increment. @param base undefined unless it has a value. */
-function sinceToJoin(totals: readonly ActorTotal[], { actor, stamp }: Dot, base: Dot | undefined): Stamp {
+function sinceToJoin(totals: readonly ActorTotal[], { actor, stamp }: Dot, base: Dot | undefined): GenerationName {
   let preferred = NO_STAMP;
   for (const total of totals) {
     const { since } = total;
-    const isPreferred = base === undefined ? isReusable(since) : buildsOn(since, base);
+    const isPreferred = base === undefined ? isLasting(since) : buildsOn(since, base);
     if (total.actor === actor && isPending(total) && (isPreferred || base === undefined)) return since;
-    if (isPreferred && since > preferred && !isRaise(total)) preferred = since;
+    if (isPreferred && compareNames(since, preferred) > 0 && !isRaise(total)) preferred = since;
   }
   if (preferred !== NO_STAMP) return preferred;
   const newest = newestSinceOf(totals);
@@ -148,14 +157,14 @@ function sinceToJoin(totals: readonly ActorTotal[], { actor, stamp }: Dot, base:
 }
 
 /** `NO_STAMP` if there is no generation. */
-function newestSinceOf(totals: readonly ActorTotal[]): Stamp {
+function newestSinceOf(totals: readonly ActorTotal[]): GenerationName {
   let newest = NO_STAMP;
-  for (const total of totals) if (total.since > newest && !isRaise(total)) newest = total.since;
+  for (const total of totals) if (compareNames(total.since, newest) > 0 && !isRaise(total)) newest = total.since;
   return newest;
 }
 
 /** In a flat counter, an actor has one total. */
-function flatSinceOf(totals: readonly ActorTotal[], { actor, stamp }: Dot): Stamp {
+function flatSinceOf(totals: readonly ActorTotal[], { actor, stamp }: Dot): GenerationName {
   return totals.findLast(total => total.actor === actor && !isRaise(total))?.since ?? stamp;
 }
 
@@ -175,8 +184,9 @@ export function withRaise(
   const generations = joinGenerations(actors, state.generations, [
     { since: since.stamp, lifetime, totals: [], sketch },
   ]);
-  const raises = joinTotals(actors, state.raises, [totalOfRaise(update.dot)]);
-  return { dot: update.dot, vector: EMPTY_VECTOR, ...recordOf(actors, { ...state, generations, raises }) };
+  const { dot, foldsUpTo } = update;
+  const raises = folded(actors, joinTotals(actors, state.raises, [totalOfRaise(dot)]), dot, foldsUpTo);
+  return { dot, vector: EMPTY_VECTOR, ...recordOf(actors, { ...state, generations, raises }) };
 }
 
 /**
