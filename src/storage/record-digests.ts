@@ -1,5 +1,6 @@
 import type { Actors } from '../cluster/clocks/actors.ts';
 import type { Dot } from '../cluster/clocks/vector-clock.ts';
+import { workMeter } from '../lib/time-slices.ts';
 import type { KeyIndex } from './hash-table/key-index.ts';
 import type { RecordReader, RecordRef } from './hash-table/packed-records.ts';
 import type { AccountsReader } from './hash-table/slot-accounts.ts';
@@ -13,6 +14,9 @@ import { isSameDot } from './records/record.ts';
 const EXPIRY_TAG = 0x5bd1e995;
 /** Distinguishes the contribution of a counter's mark. */
 const COUNTER_TAG = 0x68e31da4;
+
+/** The records that one step visits to fill finer leaves. That is all of them when a slot gets its first leaves. */
+const RECORDS_PER_FILL = 1_024;
 
 const WORDS = new Uint32Array(2);
 
@@ -40,7 +44,7 @@ export class RecordDigests {
     const table = this.#index.tableOf(slot);
     if (table === undefined) return EMPTY_DIGEST;
     const toHash = fromHash + 2 ** rangeBits - 1;
-    return this.bySlot.ofRange(slot, fromHash, rangeBits) ?? this.#leavesOf(table, fromHash, toHash, 0).of(0, 32)!;
+    return this.bySlot.ofRange(slot, fromHash, rangeBits) ?? this.#scan(table, fromHash, toHash);
   }
 
   /** The digest of the slot's live records, which does not depend on the tombstones that a replica has collected. */
@@ -48,7 +52,7 @@ export class RecordDigests {
     const hasOthers = this.#accounts.tombstoneSlots.has(slot) || this.#accounts.expiringSlots.has(slot);
     const table = hasOthers ? this.#index.tableOf(slot) : undefined;
     if (table === undefined) return this.bySlot.of(slot);
-    return this.#leavesOf(table, 0, LAST_HASH, 0, ref => this.#records.isLive(ref, wallMs)).of(0, 32)!;
+    return this.#scan(table, 0, LAST_HASH, ref => this.#records.isLive(ref, wallMs));
   }
 
   ofRecord(hash: number, ref: RecordRef): Digest {
@@ -79,37 +83,34 @@ export class RecordDigests {
   resizeLeaves(slot: number): void {
     const records = this.#index.countOf(slot);
     if (records % LEAF_STEP !== 0) return;
-    const held = this.bySlot.leafBits(slot);
+    let leaves = this.bySlot.leavesOf(slot);
+    const held = leaves?.bits ?? 0;
     const bits = leafBitsFor(records, held);
-    if (bits === held) return;
-    const table = bits > 0 ? this.#index.tableOf(slot) : undefined;
-    this.bySlot.setLeaves(slot, table && this.#leavesOf(table, 0, LAST_HASH, bits));
+    if (bits < held) leaves = bits === 0 ? undefined : leaves!.folded(bits);
+    else if (bits > held) leaves = new LeafDigests(bits, leaves);
+    this.bySlot.setLeaves(slot, leaves);
+    if (leaves === undefined || (leaves.isFilled && bits <= held)) return;
+    const table = this.#index.tableOf(slot)!;
+    leaves.fill(Math.ceil((2 ** bits * RECORDS_PER_FILL) / records), (fromHash, rangeBits) =>
+      this.#scan(table, fromHash, fromHash + 2 ** rangeBits - 1),
+    );
   }
 
-  /** @param bits how many bits of the hash select a record's leaf. */
-  #leavesOf(
-    table: SlotTable,
-    fromHash: number,
-    toHash: number,
-    bits: number,
-    counts: (ref: RecordRef) => boolean = () => true,
-  ): LeafDigests {
-    const leaves = new LeafDigests(bits);
-    for (let cell = table.seek(fromHash); cell !== NO_CELL; cell = table.following(cell)) {
-      const hash = table.hashAt(cell);
-      if (hash > toHash) break;
-      const ref = table.refAt(cell);
-      if (counts(ref)) this.#toggleLeaf(leaves, hash, ref);
-    }
-    return leaves;
-  }
-
-  #toggleLeaf(leaves: LeafDigests, hash: number, ref: RecordRef): void {
+  /** Computes a digest from the records. */
+  #scan(table: SlotTable, fromHash: number, toHash: number, counts?: (ref: RecordRef) => boolean): Digest {
     const records = this.#records;
-    leaves.toggle(hash, records.stampOf(ref), this.#actors.wordOf(records.actorOf(ref)));
-    if (records.hasExpiryDot(ref)) leaves.toggle(hash, records.expiryStamp(ref), this.#expiryWord(ref));
-    const mark = records.markOf(ref);
-    if (mark !== 0) leaves.toggle(hash, mark, COUNTER_TAG);
+    WORDS.fill(0);
+    for (let cell = table.seek(fromHash); cell !== NO_CELL; cell = table.following(cell)) {
+      const [hash, ref] = [table.hashAt(cell), table.refAt(cell)];
+      if (hash > toHash) break;
+      workMeter.units++;
+      if (counts?.(ref) === false) continue;
+      toggleInto(WORDS, 0, hash, records.stampOf(ref), this.#actors.wordOf(records.actorOf(ref)));
+      if (records.hasExpiryDot(ref)) toggleInto(WORDS, 0, hash, records.expiryStamp(ref), this.#expiryWord(ref));
+      const mark = records.markOf(ref);
+      if (mark !== 0) toggleInto(WORDS, 0, hash, mark, COUNTER_TAG);
+    }
+    return [WORDS[0]!, WORDS[1]!];
   }
 
   /**

@@ -2,8 +2,9 @@ import { expect, test } from 'vitest';
 import { Actors } from '../../src/cluster/clocks/actors.ts';
 import { randomBelow } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
+import { PER_TASK, workMeter } from '../../src/lib/time-slices.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
-import { RecordStore } from '../../src/storage/record-store.ts';
+import { type RecordRef, RecordStore } from '../../src/storage/record-store.ts';
 import { NEVER } from '../../src/storage/records/record.ts';
 import { SLOW } from '../support/long.ts';
 import { contribution } from './merkle/contribution.ts';
@@ -30,7 +31,7 @@ test(
       }
       return [sum[0]! >>> 0, sum[1]! >>> 0];
     };
-    const seen = new Set<number>();
+    const seen = new Set<number | undefined>();
     let stamp = 0;
     for (let run = 0; run < 60; run++) {
       const grows = run < 40;
@@ -47,7 +48,7 @@ test(
           stamps.set(i, stamp);
         }
       }
-      seen.add(store.digests.bySlot.leafBits(SLOT));
+      seen.add(store.digests.bySlot.leavesOf(SLOT)?.bits);
       for (const bits of [32, 28, 24, 20, 16, 8]) {
         const fromHash = randomBelow(random, 2 ** (32 - bits)) * 2 ** bits;
         expect(store.digests.ofRange(SLOT, fromHash, bits)).toEqual(expected(fromHash, bits));
@@ -64,9 +65,38 @@ test('a slot loses its leaves when most of its records have gone', () => {
   const store = new RecordStore({ actors, hashKey: [1, 2] });
   for (let i = 0; i < 600; i++)
     store.putValue(SLOT, store.hashOf(keyOf(i)), keyOf(i), keyOf(i), i + 1, actors.intern('n1.0'), NEVER);
-  expect(store.digests.bySlot.leafBits(SLOT)).toBe(8);
+  expect(store.digests.bySlot.leavesOf(SLOT)?.bits).toBe(8);
   for (let i = 100; i < 600; i++) store.remove(SLOT, store.hashOf(keyOf(i)), keyOf(i));
-  expect(store.digests.bySlot.leafBits(SLOT)).toBe(0);
+  expect(store.digests.bySlot.leavesOf(SLOT)).toBeUndefined();
+});
+
+test('no write visits more than a few records for the leaves, which stay right while they are filled', SLOW, () => {
+  const actors = new Actors();
+  const actor = actors.intern('n1.0');
+  const store = new RecordStore({ actors, hashKey: [1, 2] });
+  const random = new SeededRandom(3);
+  const states = new Set<string>();
+  let [stamp, mostUnits] = [0, 0];
+  const change = (i: number, isRemoved: boolean): void => {
+    const [key, { units }] = [keyOf(i), workMeter];
+    if (isRemoved) store.remove(SLOT, store.hashOf(key), key);
+    else store.putValue(SLOT, store.hashOf(key), key, key, ++stamp, actor, NEVER);
+    mostUnits = Math.max(mostUnits, workMeter.units - units);
+    if (i % 100 > 0) return;
+    const leaves = store.digests.bySlot.leavesOf(SLOT);
+    states.add(`${leaves?.bits} ${leaves?.isFilled}`);
+    const fromHash = randomBelow(random, 256) * 2 ** 24;
+    const sum = [0, 0];
+    const add = (ref: RecordRef, hash: number): void => {
+      for (const [word, value] of store.digests.ofRecord(hash, ref).entries()) sum[word] = (sum[word]! ^ value) >>> 0;
+    };
+    store.scan(SLOT, fromHash, Number.POSITIVE_INFINITY, add, fromHash + 2 ** 24 - 1);
+    expect(store.digests.ofRange(SLOT, fromHash, 24)).toEqual(sum);
+  };
+  for (let i = 0; i < 20_000; i++) for (const each of [i, randomBelow(random, i + 1)]) change(each, false);
+  for (let i = 0; i < 20_000; i++) change(i, true);
+  expect([...states]).toEqual(['undefined undefined', '8 true', '12 false', '12 true']);
+  expect(mostUnits).toBeLessThan(PER_TASK.lookups);
 });
 
 test('leaves cover expiries too: together they equal the digest of the slot', () => {

@@ -3,20 +3,51 @@ import { type Digest, toggleInto } from './contribution.ts';
 /**
  * The leaves of a slot's Merkle tree: one digest for each value of the top `bits` bits of the key hash. Inner nodes are
  * computed by XOR on demand, so a write updates one leaf, whatever the height of the tree.
+ *
+ * Finer leaves need a visit to each record, so a growing slot fills them in steps, from the lowest hash up. Its former
+ * leaves serve until then.
  */
 export class LeafDigests {
   /** 0 to 16. */
   readonly bits: number;
   /** Two words each. */
   readonly #digests: Uint32Array;
+  /** Set until all leaves are filled. */
+  #coarser: LeafDigests | undefined;
+  #filledLeaves = 0;
 
-  constructor(bits: number) {
+  /** @param coarser the slot's former leaves. Without them, the slot counts as empty. */
+  constructor(bits: number, coarser?: LeafDigests) {
     this.bits = bits;
     this.#digests = new Uint32Array(2 << bits);
+    this.#coarser = coarser;
+  }
+
+  get isFilled(): boolean {
+    return this.#coarser === undefined;
+  }
+
+  /** Fills the next leaves, at most `count`. @param digestOf computes a leaf from the records, as for `of`. */
+  fill(count: number, digestOf: (fromHash: number, rangeBits: number) => Digest): void {
+    const end = Math.min(this.#filledLeaves + count, 2 ** this.bits);
+    const rangeBits = 32 - this.bits;
+    for (let leaf = this.#filledLeaves; leaf < end; leaf++)
+      this.#digests.set(digestOf(leaf * 2 ** rangeBits, rangeBits), 2 * leaf);
+    this.#filledLeaves = end;
+    if (end === 2 ** this.bits) this.#coarser = undefined;
+  }
+
+  /** The same records in fewer leaves. */
+  folded(bits: number): LeafDigests {
+    const leaves = new LeafDigests(bits);
+    leaves.fill(2 ** bits, (fromHash, rangeBits) => this.of(fromHash, rangeBits)!);
+    return leaves;
   }
 
   toggle(keyHash: number, stamp: number, actorWord: number): void {
+    // `fill` overwrites a leaf, so it does not matter what an unfilled one holds.
     toggleInto(this.#digests, this.#leafOf(keyHash), keyHash, stamp, actorWord);
+    this.#coarser?.toggle(keyHash, stamp, actorWord);
   }
 
   /**
@@ -24,6 +55,7 @@ export class LeafDigests {
    * 2^`rangeBits`. Undefined if the range is smaller than a leaf.
    */
   of(fromHash: number, rangeBits: number): Digest | undefined {
+    if (this.#coarser !== undefined) return this.#coarser.of(fromHash, rangeBits);
     if (rangeBits < 32 - this.bits) return undefined;
     const from = this.#leafOf(fromHash);
     const to = from + 2 ** (rangeBits - 32 + this.bits);

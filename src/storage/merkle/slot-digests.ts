@@ -55,8 +55,8 @@ export class SlotDigests {
     return rangeBits === 32 ? this.of(slot) : this.#leaves[slot]?.of(fromHash, rangeBits);
   }
 
-  leafBits(slot: number): number {
-    return this.#leaves[slot]?.bits ?? 0;
+  leavesOf(slot: number): LeafDigests | undefined {
+    return this.#leaves[slot];
   }
 
   /** Replaces the slot's leaves. They must cover all records of the slot. */

@@ -59,16 +59,16 @@ test('a slot with leaves uses them for ranges, and loses them when it is cleared
   digests.toggle(4, 1, 7, 8);
   leaves.toggle(1, 7, 8);
   expect(digests.ofRange(4, 0, 24)).toBeUndefined();
-  expect(digests.leafBits(4)).toBe(0);
+  expect(digests.leavesOf(4)).toBeUndefined();
   digests.setLeaves(4, leaves);
   for (const { hash, stamp, word } of dots.slice(1)) digests.toggle(4, hash, stamp, word);
-  expect(digests.leafBits(4)).toBe(8);
+  expect(digests.leavesOf(4)?.bits).toBe(8);
   for (const hash of [0, 0x01000000, 0x02000000, 0xff000000])
     expect(digests.ofRange(4, hash, 24)).toEqual(digestOver(dots, hash, 24));
   expect(digests.ofRange(4, 0, 32)).toEqual(digestOver(dots, 0, 32));
   expect(digests.ofRange(4, 0, 23)).toBeUndefined();
   digests.clear();
-  expect(digests.leafBits(4)).toBe(0);
+  expect(digests.leavesOf(4)).toBeUndefined();
   expect(digests.ofRange(4, 0, 24)).toBeUndefined();
 });
 
