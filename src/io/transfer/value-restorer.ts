@@ -7,6 +7,7 @@ import { JSON_TYPE_NAME } from '../../types/json/document.ts';
 import { BrokenCollectionError } from '../backup/stored-collection.ts';
 import type { Request } from '../redis-client/resp-client.ts';
 import { uniqueKey } from './fenced-writer.ts';
+import { createInSteps } from './restore/missing-collection.ts';
 import { fitScript, unlessExists } from './restore/only-missing.ts';
 import { bytesOfStep, type Step, transaction } from './restore/restore-step.ts';
 import { type RestoreTarget, SMALL_STEP_BYTES, StepTooLarge } from './restore/restore-target.ts';
@@ -165,8 +166,10 @@ export class ValueRestorer {
     value: ChunkedValue,
     expiry: readonly Request[],
   ): Promise<RestoreFailure | undefined> {
-    const parts = await partsWithinLimits(key, value, this.#target, this.#keepsExisting);
+    const parts = await partsWithinLimits(key, value, this.#target);
     if ('kind' in parts) return parts;
+    const elements = sum(parts.map(part => part.elements));
+    if (this.#keepsExisting && elements > MAX_FIELDS) return this.#createInSteps(key, value.type, parts, expiry);
     if (this.#keepsExisting) {
       const commands = parts.flatMap(part => part.requests.map(request => request(key)));
       await this.#target.add(unlessExists(key, [...commands, ...expiry]));
@@ -181,8 +184,21 @@ export class ValueRestorer {
     });
     if (steps.length === 1) await this.#target.add(steps[0]!);
     else if (!this.#target.keyspace.evicts) for (const step of steps) await this.#target.addInOrder(step);
-    else return this.#buildInCache(key, value.type, steps, sum(parts.map(({ elements }) => elements)));
+    else return this.#buildInCache(key, value.type, steps, elements);
     return undefined;
+  }
+
+  async #createInSteps(
+    key: Uint8Array,
+    type: ValueType,
+    parts: readonly ValuePart[],
+    expiry: readonly Request[],
+  ): Promise<RestoreFailure | undefined> {
+    const count = String(countOf(type)(key)[0]);
+    const outcome = await createInSteps(this.#target, { key, parts, expiry, count }, LEFTOVER_MS);
+    if (outcome === 'exists') this.#target.countExisting();
+    if (outcome !== 'replaced') return undefined;
+    return { kind: 'unfit', reason: 'collections that are deleted, evicted or replaced before they are complete' };
   }
 
   /** After an eviction between two steps, the later ones create a collection that lacks elements. */
@@ -296,23 +312,18 @@ export class ValueRestorer {
 
 /**
  * Reads a whole collection that is bound for a keyspace with CRDT collections. Such a keyspace would reject an
- * oversized collection only partway through, so all parts are validated before the first is sent.
+ * oversized element only partway through, so all parts are validated before the first is sent.
  */
 export async function partsWithinLimits(
   key: Uint8Array,
   value: ChunkedValue,
-  { db, keyspace }: Pick<RestoreTarget, 'db' | 'keyspace'>,
-  keepsExisting: boolean,
+  { db }: Pick<RestoreTarget, 'db'>,
 ): Promise<readonly ValuePart[] | RestoreFailure> {
-  // A key that must not exist is written in one transaction.
-  const maxElements = keyspace.evicts || keepsExisting ? MAX_FIELDS : Number.POSITIVE_INFINITY;
   const parts: ValuePart[] = [];
-  let elements = 0;
   let violation = keyViolation(key, value.type);
   try {
     for await (const part of value.parts) {
-      elements += part.elements;
-      violation ??= elementViolation(elements > maxElements, part);
+      violation ??= elementViolation(part);
       if (violation === undefined) parts.push(part);
     }
   } catch (error) {
@@ -330,8 +341,7 @@ function keyViolation(key: Uint8Array, type: ValueType): string | undefined {
   return `collections with a key of more than ${MAX_COLLECTION_KEY_BYTES} bytes`;
 }
 
-function elementViolation(isTooLarge: boolean, { longestName = 0 }: ValuePart): string | undefined {
-  if (isTooLarge) return `collections of more than ${MAX_FIELDS} elements`;
+function elementViolation({ longestName = 0 }: ValuePart): string | undefined {
   if (longestName <= MAX_FIELD_BYTES) return undefined;
   return `collections with a field or member of more than ${MAX_FIELD_BYTES} bytes`;
 }

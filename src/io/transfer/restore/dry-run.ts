@@ -27,7 +27,7 @@ export class DryRun {
   async restore(key: Uint8Array, value: Uint8Array | ChunkedValue): Promise<RestoreFailure | undefined> {
     const target = this.#target;
     if (!target.keyspace.isStrong && !(value instanceof Uint8Array)) {
-      const parts = await partsWithinLimits(key, value, target, this.#keepsExisting);
+      const parts = await partsWithinLimits(key, value, target);
       if ('kind' in parts) return parts;
     }
     await target.add({ requests: [['EXISTS', key]], completesKey: true, replyIfExists: 1 });

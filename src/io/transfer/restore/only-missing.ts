@@ -33,10 +33,14 @@ export function fitScript(commands: readonly Request[]): boolean {
   return commands.every(({ length }) => length <= MAX_ARGUMENTS);
 }
 
+/** Each command as its length and its arguments. */
+export function scriptArgumentsOf(commands: readonly Request[]): Request {
+  return commands.flatMap(command => [String(command.length), ...command]);
+}
+
 /** A step that creates a key unless it exists. @param others further keys of the commands, in the same slot. */
 export function unlessExists(key: Uint8Array, commands: readonly Request[], ...others: readonly string[]): Step {
-  const args = commands.flatMap(command => [String(command.length), ...command]);
-  const request = ['EVAL', UNLESS_EXISTS, String(1 + others.length), key, ...others, ...args];
+  const request = ['EVAL', UNLESS_EXISTS, String(1 + others.length), key, ...others, ...scriptArgumentsOf(commands)];
   return { requests: [request], key, completesKey: true, replyIfExists: null };
 }
 

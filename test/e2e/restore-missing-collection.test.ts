@@ -1,0 +1,95 @@
+// @module-tag slow
+
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { startNode } from '../../src/index.ts';
+import { type Reply, type Request, RespConnection } from '../../src/io/redis-client/resp-client.ts';
+import { RestoreTarget } from '../../src/io/transfer/restore/restore-target.ts';
+import { batchesOf, collectionPart, lengthOfArgs } from '../../src/io/transfer/value-parts.ts';
+import { ValueRestorer } from '../../src/io/transfer/value-restorer.ts';
+
+const TIMEOUT_MS = 60_000;
+/** More than one script may write. */
+const SIZE = 32_000;
+const FAR_MS = 4_000_000_000_000;
+const LAST = `m${SIZE - 1}`;
+
+const ELEMENTS = {
+  hash: (i: number) => [`m${i}`, 'old', ...(i < SIZE - 2 ? [] : [String(FAR_MS)])],
+  set: (i: number) => [`m${i}`],
+  zset: (i: number) => [String(i), `m${i}`],
+} as const;
+
+interface Scene {
+  ask(...request: readonly string[]): Promise<Reply>;
+  /**
+   * Restores the key `k` with a TTL, unless it exists.
+   *
+   * @param beforeStep gets the number of each script that is about to be sent.
+   * @returns the reason of a failure, or else the report.
+   */
+  restore(type: keyof typeof ELEMENTS, beforeStep?: (step: number) => Promise<unknown> | false): Promise<string>;
+}
+
+async function startScene(): Promise<Scene> {
+  const node = await startNode({ port: 0, 'log-level': 'silent' });
+  onTestFinished(() => node.stop());
+  const connection = new RespConnection({ host: '127.0.0.1', port: node.client.port });
+  onTestFinished(() => connection.close());
+  return {
+    ask: async (...request) => (await connection.send([request], TIMEOUT_MS))[0]!,
+    async restore(type, beforeStep) {
+      let step = 0;
+      const send = async (requests: readonly Request[]): Promise<readonly Reply[]> => {
+        if (requests[0]![0] === 'EVAL') await beforeStep?.(step++);
+        return connection.send(requests, TIMEOUT_MS);
+      };
+      const target = await RestoreTarget.over({ send, close: () => {} }, 'the node');
+      await target.select(0);
+      const elements = Array.from({ length: SIZE }, (_, i) => ELEMENTS[type](i));
+      const parts = batchesOf(elements, lengthOfArgs).map(batch => collectionPart(type, batch));
+      const failure = await new ValueRestorer(target, true).restore(Buffer.from('k'), { type, parts }, FAR_MS);
+      await target.finish();
+      return failure?.reason ?? target.report[0]!.split(': ')[1]!;
+    },
+  };
+}
+
+describe('a large collection that is restored only if it is missing', () => {
+  it('is created with its TTL, and then kept', async () => {
+    const { ask, restore } = await startScene();
+    expect(await restore('set')).toBe('1 keys');
+    await ask('SREM', 'k', 'm7');
+    expect([await restore('set'), await restore('zset')]).toEqual(Array(2).fill('0 keys; kept 1 existing'));
+    expect([await ask('SCARD', 'k'), await ask('PEXPIRETIME', 'k'), await ask('DBSIZE')]).toEqual([
+      SIZE - 1,
+      FAR_MS,
+      1,
+    ]);
+  });
+
+  it('keeps the scores and the TTL that a client sets meanwhile', async () => {
+    const { ask, restore } = await startScene();
+    await restore('zset', step => step === 1 && ask('ZADD', 'k', '-1', LAST).then(() => ask('PERSIST', 'k')));
+    expect([await ask('ZCARD', 'k'), await ask('ZSCORE', 'k', LAST), await ask('TTL', 'k')]).toEqual([SIZE, '-1', -1]);
+  });
+
+  it('gives a TTL only to the fields that it has added', async () => {
+    const { ask, restore } = await startScene();
+    await restore('hash', step => step === 1 && ask('HSET', 'k', LAST, 'new'));
+    expect([await ask('HLEN', 'k'), await ask('HMGET', 'k', 'm0', LAST)]).toEqual([SIZE, ['old', 'new']]);
+    expect(await ask('HPEXPIRETIME', 'k', 'FIELDS', '2', `m${SIZE - 2}`, LAST)).toEqual([FAR_MS, -1]);
+  });
+
+  it('adds nothing to a value that replaces it meanwhile', async () => {
+    const { ask, restore } = await startScene();
+    const reason = await restore('set', step => step === 2 && ask('DEL', 'k').then(() => ask('SADD', 'k', 'new')));
+    expect(reason).toMatch(/replaced before they are complete/);
+    expect([await ask('SMEMBERS', 'k'), await ask('DBSIZE')]).toEqual([['new'], 1]);
+  });
+
+  it('is completed by the next restore after an interruption', async () => {
+    const { ask, restore } = await startScene();
+    await expect(restore('set', step => step === 3 && Promise.reject(new Error('lost')))).rejects.toThrow('lost');
+    expect([await restore('set'), await ask('SCARD', 'k'), await ask('DBSIZE')]).toEqual(['1 keys', SIZE, 1]);
+  });
+});
