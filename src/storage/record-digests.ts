@@ -100,7 +100,7 @@ export class RecordDigests {
   #scan(table: SlotTable, fromHash: number, toHash: number, counts?: (ref: RecordRef) => boolean): Digest {
     const records = this.#records;
     WORDS.fill(0);
-    for (let cell = table.seek(fromHash); cell !== NO_CELL; cell = table.following(cell)) {
+    for (let cell = table.seek(fromHash, toHash); cell !== NO_CELL; cell = table.following(cell, toHash)) {
       const [hash, ref] = [table.hashAt(cell), table.refAt(cell)];
       if (hash > toHash) break;
       workMeter.units++;

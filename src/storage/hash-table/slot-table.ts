@@ -13,6 +13,9 @@ const NEAR_CELLS = 16;
 /** Moving 32 words is one unit of work. */
 const WORDS_PER_UNIT_SHIFT = 5;
 
+/** So is passing 512 empty ones. */
+const EMPTY_WORDS_PER_UNIT_SHIFT = 9;
+
 const TWO_TO_32 = 0x1_0000_0000;
 
 /**
@@ -64,11 +67,11 @@ export class SlotTable {
     return this;
   }
 
-  /** The first cell whose hash is at least `hash`, or `NO_CELL`. */
-  seek(hash: number): number {
+  /** The first cell whose hash is at least `hash`, or `NO_CELL`. @param toHash as for `following`. */
+  seek(hash: number, toHash = LAST_HASH): number {
     const words = this.#words;
     const cell = this.#skipLess(hash);
-    return words[cell + 1] !== 0 ? cell : this.following(cell);
+    return words[cell + 1] !== 0 ? cell : this.following(cell, toHash);
   }
 
   /** The first cell with exactly this hash, or `NO_CELL`. */
@@ -93,11 +96,20 @@ export class SlotTable {
     return cell;
   }
 
-  /** The next occupied cell in the order of hashes, or `NO_CELL`. */
-  following(cell: number): number {
+  /**
+   * The next occupied cell in the order of hashes, or `NO_CELL`.
+   *
+   * @param toHash ends the search at an empty cell that only greater hashes follow. While a slot is filled or emptied in
+   * hash order, most of its table may be empty.
+   */
+  following(cell: number, toHash = LAST_HASH): number {
     const words = this.#words;
-    for (let next = cell + 2; next < this.#end; next += 2) if (words[next + 1] !== 0) return next;
-    return NO_CELL;
+    if (cell + 2 < this.#end && words[cell + 3] !== 0) return cell + 2;
+    const end = toHash >= LAST_HASH ? this.#end : homeOf(this.#from, this.#homes, toHash) + 2;
+    let next = cell + 4;
+    while (next < end && words[next + 1] === 0) next += 2;
+    workMeter.units += (next - cell) >>> EMPTY_WORDS_PER_UNIT_SHIFT;
+    return next < end ? next : NO_CELL;
   }
 
   hashAt(cell: number): number {

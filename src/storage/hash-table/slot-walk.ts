@@ -73,7 +73,7 @@ export function visitFrom(
 ): { hash: number; visited: number } {
   let visited = 0;
   let last = -1;
-  for (let cell = table.seek(fromHash); cell !== NO_CELL; cell = table.following(cell)) {
+  for (let cell = table.seek(fromHash, toHash); cell !== NO_CELL; cell = table.following(cell, toHash)) {
     const hash = table.hashAt(cell);
     if (hash > toHash) break;
     if (visited >= limit && hash !== last) return { hash, visited };

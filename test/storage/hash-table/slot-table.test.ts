@@ -198,3 +198,29 @@ test('Keys that come in the order of their hashes take linear work also if other
   expect(workMeter.units - units).toBeLessThan(5 * count);
   expect(index.usedBytes).toBeLessThan(64 * count);
 });
+
+test('A range of hashes is found empty without passing the empty cells behind it', () => {
+  const slab = new Slab();
+  const index = new KeyIndex(new PackedRecords(slab), slab);
+  const count = 50_000;
+  for (let i = 0; i < count; i++) index.insert(SLOT, i * 2 ** 12, i + 1);
+  const table = index.tableOf(SLOT)!;
+  const { units } = workMeter;
+  for (let fromHash = 2 ** 30; fromHash < 2 ** 32; fromHash += 2 ** 22)
+    expect(visitFrom(table, fromHash, count, () => {}, fromHash + 2 ** 22 - 1)).toEqual({ hash: -1, visited: 0 });
+  expect(workMeter.units - units).toBeLessThan(1_000);
+});
+
+test('A visit to a range of hashes finds exactly those in it', () => {
+  fc.assert(
+    fc.property(fc.array(aHash, { minLength: 1, maxLength: 200 }), aHash, aHash, (hashes, fromHash, toHash) => {
+      const slab = new Slab();
+      const index = new KeyIndex(new PackedRecords(slab), slab);
+      for (const [i, hash] of hashes.entries()) index.insert(SLOT, hash, i + 1);
+      const table = index.tableOf(SLOT)!;
+      const found: number[] = [];
+      visitFrom(table, fromHash, hashes.length, cell => found.push(table.hashAt(cell)), toHash);
+      expect(found).toEqual(hashes.filter(hash => hash >= fromHash && hash <= toHash).sort((a, b) => a - b));
+    }),
+  );
+});
