@@ -117,6 +117,13 @@ export class FieldIndex implements CollectionRecords {
     this.#names.commit();
   }
 
+  /** Like `setName` for each. */
+  addOrderedNames(key: Buffer, entries: readonly { readonly orderKey: Buffer; readonly name: Buffer }[]): void {
+    const names = this.#names.open(key, 'stream');
+    for (const { orderKey, name } of entries) names.set(orderKey, name);
+    this.#names.commit();
+  }
+
   /** Removes the key's names, so that they can be set in another encoding. */
   clearNames(key: Buffer): void {
     this.#names.replaced(this.valueInPlace(key)!, undefined);

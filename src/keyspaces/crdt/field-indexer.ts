@@ -143,11 +143,14 @@ export class FieldIndexer implements FieldObserver {
     index.clearNames(key);
     stats.isOrdered = 1;
     index.put(key, stats);
-    for (const fieldKey of fieldKeys) {
+    const entries = fieldKeys.map(fieldKey => {
       const name = nameIn(fieldKey);
-      const write = records.writeAt(name, records.find(fieldKey));
-      index.setName(key, name, true, orderKeyOf(write, this.#store.hashOf(fieldKey)));
-    }
+      return {
+        name,
+        orderKey: orderKeyOf(records.writeAt(name, records.find(fieldKey)), this.#store.hashOf(fieldKey)),
+      };
+    });
+    index.addOrderedNames(key, entries);
   }
 
   #deletionChanged(key: Buffer, stats: CollectionStats, name: Buffer, ref: RecordRef): void {

@@ -8,9 +8,11 @@ import { CollectionLoads } from '../../../src/keyspaces/crdt/collection-loads.ts
 import { CollectionSnapshot } from '../../../src/keyspaces/crdt/collection-snapshot.ts';
 import { FieldRecords } from '../../../src/keyspaces/crdt/field-records.ts';
 import { MAX_FIELDS } from '../../../src/keyspaces/crdt/limits.ts';
+import { AntiEntropy } from '../../../src/keyspaces/leaderless/anti-entropy/anti-entropy.ts';
 import { RangeComparisons } from '../../../src/keyspaces/leaderless/coordinator/range-comparisons.ts';
 import { AccessedKey } from '../../../src/keyspaces/transactions/accessed-key.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
+import { PER_SLICE, workMeter } from '../../../src/lib/time-slices.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
 import type { Client } from '../../node/linked-nodes.ts';
@@ -205,6 +207,70 @@ describe('a quorum read of a large sorted set', () => {
     nodes.lost = ({ bytes }) => bytes[0] === MessageType.compareRanges;
     expect(plain(nodes.at(first, 1).call('ZRANGE z 0 0'))).toBe('new');
     expect(nodes.at(second, 1).call('ZCARD z')).toMatch(/^:\d+$/);
+  });
+});
+
+describe('a large sorted set whose owner has lost its data', () => {
+  const restart = (nodes: CrdtNodes, name: string): void => {
+    nodes.kill(name);
+    nodes.start(name);
+    nodes.advance(100);
+    nodes.connect(name);
+  };
+
+  it.each([0, 1, 2])('is incremented and read at a quorum on all nodes, without a copy for owner %i', position => {
+    const nodes = defaultNodes(3);
+    const owners = ownersOf(nodes, 1, 'z');
+    fill(nodes, 1);
+    nodes.advance(30_000);
+    nodes.lost = ({ bytes }) => bytes[0] === MessageType.syncPageReply;
+    restart(nodes, owners[position]!);
+    nodes.advance(3_000);
+    // So that the third owner is asked too.
+    const late: Parameters<typeof nodes.lost>[0][] = [];
+    const { lost } = nodes;
+    const comparisons = vi.spyOn(RangeComparisons.prototype, 'find');
+    for (const [i, name] of owners.entries()) {
+      const client = nodes.at(name, 1);
+      for (const [line, reply] of [
+        [`ZINCRBY z ${2 * SIZE} m${i}`, String(2 * SIZE + i)],
+        ['ZRANGE z 0 0 REV', `m${i}`],
+      ] as const) {
+        nodes.lost = envelope =>
+          lost(envelope) ||
+          (envelope.bytes[0] === MessageType.readReply &&
+            envelope.from !== owners[position] &&
+            late.push(envelope) > 0);
+        client.send(line);
+        nodes.advance(120);
+        nodes.lost = lost;
+        for (const { from, to, bytes } of late.splice(0)) nodes.node(to).receive(from, bytes);
+        nodes.advance(120);
+        expect(plain(client.received())).toBe(reply);
+      }
+    }
+    const peers = comparisons.mock.calls.flatMap(([, , compared]) => compared.map(({ name }) => name));
+    expect(peers).not.toContain(owners[position]);
+    expect(nodes.fieldCounts(1, 'z').filter(count => count < 100)).toHaveLength(1);
+  });
+
+  it('is repaired in pages of little work', () => {
+    const nodes = new CrdtNodes(3);
+    fill(nodes, 0, 'n1', 2 * SIZE);
+    nodes.advance(1_000);
+    const { onPageReply } = AntiEntropy.prototype;
+    let mostUnits = 0;
+    plant(AntiEntropy.prototype, 'onPageReply', {
+      value(this: AntiEntropy, ...args: Parameters<typeof onPageReply>) {
+        const { units } = workMeter;
+        onPageReply.apply(this, args);
+        mostUnits = Math.max(mostUnits, workMeter.units - units);
+      },
+    });
+    restart(nodes, 'n3');
+    nodes.advance(10_000);
+    expect(nodes.fieldCounts(0, 'z')).toEqual([2 * SIZE, 2 * SIZE, 2 * SIZE]);
+    expect(mostUnits).toBeLessThan(2 * PER_SLICE.lookups);
   });
 });
 

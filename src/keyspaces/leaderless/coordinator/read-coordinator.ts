@@ -181,7 +181,7 @@ export class ReadCoordinator {
       }
       applyForReader(this.#context, from, keyspace, slot, key, reply.record);
     }
-    recordDifferingFields(read, { peer: from, summary: reply.fields });
+    recordDifferingFields(read, { peer: from, summary: reply.fields }, reply.rebuilding);
     const held = reply.status === 'same' ? read.known : reply.record && versionOf(reply.record);
     read.quorum.add(owner, reply.rebuilding ? 'rebuilding' : 'complete', held);
     this.#advance(read, reply.id);

@@ -12,6 +12,7 @@ import { asBuffer } from '../../../lib/own-bytes.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
 import { keyName } from '../../../protocol/redis/key-limits.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { needsRead } from '../../../storage/operations/mutation.ts';
 import { type Outcome, type OutcomeSink, PAST_DEADLINE } from '../../../storage/operations/outcome.ts';
 import { NO_RECORD } from '../../../storage/record-store.ts';
@@ -110,9 +111,12 @@ export class TransactionCoordinator {
     if (operation.call === undefined) return this.#readAll(keyspace, operation, first, done);
     const { slot, key, readNeed: need, witnesses, call: fields, unconfirmedSinceMs } = operation;
     if (operation.isWrite) return this.#read(keyspace, { slot, key, need, witnesses, fields }, 'value', done);
-    // The node that writes a large collection need not compare it (`recordDifferingFields`).
-    const prefersWriter =
-      keyspace.placement.needOf(need) > 1 && keyspace.collections.isLarge(slot, key) && !isPagedDump(fields);
+    // The node that writes a large collection need not compare it (`recordDifferingFields`). A node that is rebuilding
+    // cannot tell its size, and would have to fetch all of it.
+    const mayBeLarge =
+      keyspace.collections.isLarge(slot, key) ||
+      (keyspace.rebuild.isPending(slot) && this.#context.clusterVersion() >= SINCE.largeCollections);
+    const prefersWriter = mayBeLarge && keyspace.placement.needOf(need) > 1 && !isPagedDump(fields);
     if (prefersWriter && this.hasMoved(keyspace, { ...operation, needsFirstOwner: true }, sink)) return;
     this.#parts.reads.readBatched(keyspace, { slot, key, need, witnesses, fields, unconfirmedSinceMs }, done);
   }

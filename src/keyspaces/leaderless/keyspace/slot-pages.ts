@@ -7,6 +7,8 @@ import type { KeyedRecord, PageEntry, SyncPage, SyncPageReply } from '../../wire
 const PAGE_ENTRIES = 512;
 /** A reply ends when it has grown to this size. The next page continues from there. */
 const PAGE_BYTES = 128 * 1024;
+/** Or when it has this many fields. Storing one also changes two trees, and a peer stores a page without yielding. */
+const PAGE_FIELDS = 256;
 /** Estimated size of a record in a reply, besides key and value. So tombstones fill a page, too. */
 const RECORD_BYTES = 64;
 
@@ -33,18 +35,20 @@ export function respondToPage(store: RecordStore, page: SyncPage): SyncPageReply
   const { round, db, slot, fromHash, toHash } = page;
   const theirs = groupByHash(page.entries);
   const records: KeyedRecord[] = [];
-  let bytes = 0;
+  let [bytes, fields] = [0, 0];
   const compare = (ref: RecordRef, hash: number): void => {
     if (removeMatching(theirs, store, ref, hash) || page.isOffer) return;
     const record = { key: store.records.keyOf(ref), record: store.records.read(ref) };
     records.push(record);
     bytes += sizeOf(record);
+    if (store.records.isField(ref)) fields++;
   };
   let nextHash = fromHash;
   while (nextHash >= 0) {
     nextHash = store.scan(slot, nextHash, 1, compare, toHash);
+    if (bytes >= PAGE_BYTES || fields >= PAGE_FIELDS) break;
     // A large value is sent as the body of the message, which has only one.
-    if (bytes >= PAGE_BYTES || (records.at(-1)?.record.value?.length ?? 0) >= BODY_THRESHOLD_BYTES) break;
+    if ((records.at(-1)?.record.value?.length ?? 0) >= BODY_THRESHOLD_BYTES) break;
   }
   const covered = nextHash < 0 ? toHash + 1 : nextHash;
   const wanted = [...theirs.keys()].filter(hash => hash < covered);
