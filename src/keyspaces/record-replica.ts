@@ -13,7 +13,7 @@ import type { Durability } from './durability.ts';
 import type { TransactionHost } from './engine-host.ts';
 import type { EngineGauges } from './engine-stats.ts';
 import { type EvictorPorts, RecordEvictor } from './eviction/record-evictor.ts';
-import { evictionPolicyOf, type KeyspacePolicy } from './policy.ts';
+import type { KeyspacePolicy } from './policy.ts';
 import { refusalBySpace } from './space-waits.ts';
 import { StoreMaintenance } from './store-maintenance.ts';
 import { Transactions } from './transactions/transactions.ts';
@@ -54,11 +54,9 @@ export abstract class RecordReplica {
     const { actors, hashKey } = host;
     const allowsLifetimes = (): boolean => host.clusterVersion() >= SINCE.generations;
     this.store = new RecordStore({ actors, hashKey, conflicts: this.conflicts, nextDot, allowsLifetimes });
-    const hasRegisters = (): boolean => host.clusterVersion() >= SINCE.largeCollections;
     this.collections = new CrdtCollections(this.store, this.conflicts, host, {
       self: host.actors.intern(host.actor),
-      hasRegisters,
-      allowsLarge: () => hasRegisters() && evictionPolicyOf(this.policy) === 'noeviction',
+      hasRegisters: () => host.clusterVersion() >= SINCE.largeCollections,
       hasWritesUpTo: (slot, dot) => this.hasWritesUpTo(slot, dot),
     });
   }

@@ -20,8 +20,8 @@ describe('a simulated cache under faults', () => {
   });
 
   it('is caught within 50 seeds if a replica evicts by dropping its record', SLOW, () => {
-    const drop: Replicator['evict'] = ({ store }, slot, keys) => {
-      for (const key of keys) store.remove(slot, store.hashOf(key), key);
+    const drop: Replicator['evict'] = ({ store }, slot, deletions) => {
+      for (const { key } of deletions) store.remove(slot, store.hashOf(key), key);
     };
     plant(Replicator.prototype, 'evict', { value: drop });
     expectCaught(['stale-read', 'step-back', 'come-back'], { ...CACHE, keyspaces: [0, 1], seed: 9 }, ['divergence']);

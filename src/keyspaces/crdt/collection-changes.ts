@@ -49,15 +49,8 @@ export class CollectionChanges {
   readonly #records: FieldRecords;
   readonly #conflicts: ConflictJournal;
   readonly #deleter: CollectionDeleter;
-  readonly #allowsLarge: () => boolean;
 
-  constructor(
-    records: FieldRecords,
-    conflicts: ConflictJournal,
-    deleter: CollectionDeleter,
-    allowsLarge: () => boolean,
-  ) {
-    this.#allowsLarge = allowsLarge;
+  constructor(records: FieldRecords, conflicts: ConflictJournal, deleter: CollectionDeleter) {
     this.#deleter = deleter;
     this.#records = records;
     this.#conflicts = conflicts;
@@ -171,7 +164,7 @@ export class CollectionChanges {
   #exceededLimit({ key, visible }: KeyState, written: readonly FieldEdit[], size: number): string | undefined {
     if (key.length > MAX_COLLECTION_KEY_BYTES) return KEY_IS_TOO_LONG;
     if (written.some(({ name }) => name.length - 1 > MAX_FIELD_BYTES)) return FIELD_IS_TOO_LONG;
-    // A merge never rejects fields, so a collection may already exceed the limit.
-    return size > Math.max(MAX_FIELDS, visible.size) && !this.#allowsLarge() ? TOO_MANY_FIELDS : undefined;
+    // A member of 0.8.0 has this limit. A merge never rejects fields, so a collection may already exceed the limit.
+    return size > Math.max(MAX_FIELDS, visible.size) && !this.#deleter.hasRegisters ? TOO_MANY_FIELDS : undefined;
   }
 }

@@ -21,8 +21,6 @@ export interface WriterHost {
   readonly self: ActorIndex;
   /** Whether all members know deletion registers. */
   hasRegisters(): boolean;
-  /** Whether commands may grow a collection beyond `MAX_FIELDS`. */
-  allowsLarge(): boolean;
   /** Whether this replica has every write of the dot's process in the slot, up to that one. */
   hasWritesUpTo(slot: number, dot: Dot): boolean;
 }
@@ -48,6 +46,11 @@ export class CollectionDeleter {
   constructor(records: FieldRecords, host: WriterHost | undefined) {
     this.#records = records;
     this.#host = host;
+  }
+
+  /** False while a member runs 0.8.0. */
+  get hasRegisters(): boolean {
+    return this.#host?.hasRegisters() === true;
   }
 
   /**

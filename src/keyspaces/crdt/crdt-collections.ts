@@ -89,7 +89,7 @@ export class CrdtCollections implements FieldListener {
     this.records = new FieldRecords(store, key => this.uncache(key), host.orderedFields);
     store.fieldObserver = new FieldIndexer(store, this.records, this);
     this.deleter = new CollectionDeleter(this.records, writer);
-    this.changes = new CollectionChanges(this.records, conflicts, this.deleter, () => writer?.allowsLarge() === true);
+    this.changes = new CollectionChanges(this.records, conflicts, this.deleter);
     this.loads = new CollectionLoads(
       this.records,
       () => this.cache,

@@ -1,9 +1,6 @@
 import { needsStrong } from '../../commands/core/errors.ts';
 
-/**
- * Visiting more fields at once would block the node, so a larger collection is loaded, compared and exported in slices.
- * An eviction cannot yield, so no collection of a cache grows beyond this.
- */
+/** Visiting more fields at once would block the node, so a larger collection is loaded, compared and exported in slices. */
 export const MAX_FIELDS = 10_000;
 /** From this size on, a collection is indexed in `write-order.ts`, and its deletion is one record. */
 export const ORDERED_FIELDS = 1_000;

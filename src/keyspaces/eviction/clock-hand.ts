@@ -8,6 +8,8 @@ export interface VictimSource {
   readonly store: RecordStore;
   /** Undefined if the record must not be evicted. */
   candidateAt(slot: number, ref: RecordRef): Candidate | undefined;
+  /** Whether the slot has too many records that are no keys to pass them all in each lap. */
+  isSparse?(slot: number): boolean;
 }
 
 export interface Candidate {
@@ -39,11 +41,17 @@ export interface Demand {
   readonly onLapEnd?: LapEnd | undefined;
 }
 
+export function isMet({ neededBytes, wantedBytes, maxVictims }: Demand, bytes: number, victims: number): boolean {
+  return bytes >= neededBytes && (bytes >= wantedBytes || victims >= maxVictims);
+}
+
 const SAMPLE_SIZE = 64;
 const RECORDS_PER_SCAN = 16;
 /** A search gives up after this many records, plus some for each victim. The next one continues there. */
 const BASE_VISITS = 20_000;
 const VISITS_PER_VICTIM = 32;
+/** The hand leaves a sparse slot after this many records that are no candidates, and continues there in the next lap. */
+const MAX_MISSES = 2_000;
 /**
  * After this many laps in which all searches gave up, any key is evicted. A lap over the fields of large collections
  * takes several searches, and clients would otherwise renew the hits between them while memory grows.
@@ -70,6 +78,10 @@ export class ClockHand {
   #slot: number;
   #sourceIndex = 0;
   #hash = 0;
+  /** The records of the current slot and source that were no candidates. */
+  #misses = 0;
+  /** By slot: where the hand has left a sparse one. Only the first source has any. */
+  readonly #resumeAt = new Map<number, number>();
   #policy: EvictionPolicy = 'noeviction';
   /** Timestamps, or expiry times for `volatile-ttl`. */
   readonly #sample = new Float64Array(SAMPLE_SIZE);
@@ -97,8 +109,9 @@ export class ClockHand {
   choose<Source extends VictimSource>(
     sources: readonly Source[],
     policy: EvictionPolicy,
-    { neededBytes, wantedBytes, maxVictims, onLapEnd }: Demand,
+    demand: Demand,
   ): readonly Victim<Source>[] {
+    const { neededBytes, wantedBytes, onLapEnd } = demand;
     this.#adopt(policy);
     const onlyExpiring = isVolatile(policy);
     const isSelective = this.#futileLaps < MAX_FUTILE_LAPS && this.#shortSearches < MAX_SHORT_SEARCHES;
@@ -108,11 +121,12 @@ export class ClockHand {
     /** The lap in which the hand last passed a candidate that it had not chosen yet. */
     let fruitfulLap = 0;
     let hasPassedCandidate = false;
-    const isDone = (): boolean => bytes >= neededBytes && (bytes >= wantedBytes || victims.length >= maxVictims);
+    const isDone = (): boolean => isMet(demand, bytes, victims.length);
     const visit = (ref: RecordRef): void => {
       visits++;
       const source = sources[this.#sourceIndex]!;
       const candidate = source.candidateAt(this.#slot, ref);
+      if (candidate === undefined) this.#misses++;
       if (candidate === undefined || (onlyExpiring && candidate.expiryAtMs === undefined)) return;
       if (chosen[this.#sourceIndex]!.has(ref)) return;
       fruitfulLap = laps;
@@ -130,13 +144,11 @@ export class ClockHand {
       laps < fruitfulLap + 2 &&
       visits < BASE_VISITS + VISITS_PER_VICTIM * victims.length
     ) {
-      const store = sources[this.#sourceIndex]?.store;
-      if (store !== undefined) {
+      const source = sources[this.#sourceIndex];
+      if (source !== undefined) {
         // Near the end the hand moves one key at a time, so that it evicts no more than it must.
         const isFarFromDone = bytes > 0 && bytes + (RECORDS_PER_SCAN * bytes) / victims.length < wantedBytes;
-        const next = store.scan(this.#slot, this.#hash, isFarFromDone ? RECORDS_PER_SCAN : 1, visit);
-        this.#hash = Math.max(0, next);
-        if (next < 0) this.#sourceIndex++;
+        this.#moveTo(source.store.scan(this.#slot, this.#hash, isFarFromDone ? RECORDS_PER_SCAN : 1, visit), source);
       } else if (this.#nextSlot(sources, onlyExpiring)) {
         laps++;
         hasStopped = this.#endLap(onLapEnd);
@@ -146,6 +158,18 @@ export class ClockHand {
     this.#shortSearches = bytes >= neededBytes || hasStopped ? 0 : this.#shortSearches + 1;
     this.#futileLaps = isDone() || hasStopped ? 0 : this.#futileLaps + laps;
     return victims;
+  }
+
+  /** @param nextHash -1 at the end of the source's records in this slot. */
+  #moveTo(nextHash: number, source: VictimSource): void {
+    this.#hash = nextHash;
+    if (nextHash >= 0) {
+      if (this.#misses < MAX_MISSES || !source.isSparse?.(this.#slot)) return;
+      this.#resumeAt.set(this.#slot, nextHash);
+    }
+    this.#sourceIndex++;
+    this.#hash = 0;
+    this.#misses = 0;
   }
 
   /** @returns whether the search stops. */
@@ -173,7 +197,8 @@ export class ClockHand {
     }
     this.#slot = next % SLOT_COUNT;
     this.#sourceIndex = 0;
-    this.#hash = 0;
+    this.#hash = this.#resumeAt.get(this.#slot) ?? 0;
+    this.#resumeAt.delete(this.#slot);
     return next === SLOT_COUNT;
   }
 

@@ -1,20 +1,22 @@
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
-import { fieldMapKeyOf, isFieldKey } from '../../lib/field-key.ts';
+import { fieldKeyOf, fieldMapKeyOf, isFieldKey } from '../../lib/field-key.ts';
 import { PER_SLICE } from '../../lib/time-slices.ts';
 import { isVolatile } from '../../protocol/redis/eviction-policy.ts';
 import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
 import type { Outcome } from '../../storage/operations/outcome.ts';
 import type { RecordStore } from '../../storage/record-store.ts';
 import { hasLiveString, type StringsAndCollections, sizesOf, tombstoneBytesOf } from '../crdt/all-keys.ts';
+import { collectionTime } from '../crdt/crdt-collections.ts';
+import { deletionOf, expiryDeletionOf, isDeletionKey, type RecordChange } from '../crdt/record-changes.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { evictionPolicyOf, type KeyspacePolicy, mayEvictByAge } from '../policy.ts';
 import { keysFlushedBy, nextFlushStamp } from './age-cutoff.ts';
 import { CatchUp } from './catch-up.ts';
-import { ClockHand } from './clock-hand.ts';
+import { ClockHand, type Demand, isMet } from './clock-hand.ts';
 import { type Eviction, type HitCounters, VICTIMS_PER_STEP } from './eviction.ts';
-import { liveRecordsOf, sourcesOf } from './record-sources.ts';
+import { RECORD_OVERHEAD_BYTES, sourcesOf, stringRecordOf } from './record-sources.ts';
 
 export interface EvictedKeyspace extends StringsAndCollections {
   readonly policy: KeyspacePolicy;
@@ -37,8 +39,8 @@ export interface EvictorPorts {
   catchUp(missedMs: number): void;
   /** Whether tombstones cannot be collected now, for example because a member is down. */
   isCollectionBlocked(): boolean;
-  /** Marks the records' versions as deleted, and replicates that. */
-  expire(slot: number, recordKeys: readonly Buffer[]): void;
+  /** Stores the changes, which only delete, and replicates them. */
+  write(slot: number, changes: readonly RecordChange[]): void;
   /** Flushes all records up to the timestamp, on all members. */
   flush(upTo: Stamp): void;
 }
@@ -66,6 +68,9 @@ const MAX_DELAY_MS = 30_000;
  * A replica must not simply drop its record: anti-entropy would bring it back, or an older value from a replica that
  * has missed the newer one. So an eviction deletes the version that this node has, as `HDEL` does. It leaves a
  * tombstone, and a concurrent write survives it.
+ *
+ * A large collection is evicted by a deletion register, as by `DEL`. That frees nothing yet, so the following steps delete
+ * its dead fields, as fast as writes need the memory, before they choose another victim.
  *
  * Tombstones pile up while a member is down, or if writes outrun their collection. `allkeys-*` policies then flush the
  * keyspace up to a timestamp in the past, which drops the oldest values and tombstones alike, and needs no response
@@ -257,44 +262,93 @@ export class RecordEvictor implements Eviction {
     if (this.#evictsByAge || (mayFlush && this.#hasCompoundKeys() && this.#isBehind())) this.#evictOldest(limit);
     else if (excess > 0) {
       const wantedBytes = excess + BATCH * limit;
-      this.#evictChosen(Math.min(wantedBytes, Math.max(0, liveBytes - this.#liveBytes)), wantedBytes);
+      const neededBytes = Math.min(wantedBytes, Math.max(0, liveBytes - this.#liveBytes));
+      const demand = { neededBytes, wantedBytes, maxVictims: VICTIMS_PER_STEP };
+      const rest = this.#freeDeadFields(demand);
+      if (rest !== undefined && this.#evictChosen(rest)) this.#freeDeadFields(rest);
     }
     this.#liveBytes = this.#usedBytes() - tombstoneBytesOf(this.#keyspace);
   }
 
-  #evictChosen(neededBytes: number, wantedBytes: number): void {
+  /** Deletes fields that deletion registers cover. @returns what other victims must still free, if anything. */
+  #freeDeadFields(demand: Demand): Demand | undefined {
+    const { store, collections } = this.#keyspace;
+    const { records } = collections;
+    let [bytes, count] = [0, 0];
+    for (const name of [...records.deletions.keys()]) {
+      const key = Buffer.from(name, 'latin1');
+      const slot = slotOf(key);
+      if (!this.#isReplicaOf(slot)) continue;
+      const changes: RecordChange[] = [];
+      for (const field of records.expiredOf(key, 0)) {
+        const fieldKey = fieldKeyOf(key, field.name);
+        changes.push(deletionOf(fieldKey));
+        bytes += store.records.bytesOf(records.find(fieldKey)) + RECORD_OVERHEAD_BYTES;
+        if (isMet(demand, bytes, ++count)) break;
+      }
+      this.#write(slot, key, changes);
+      if (isMet(demand, bytes, count)) return undefined;
+    }
+    return { ...demand, neededBytes: Math.max(0, demand.neededBytes - bytes), wantedBytes: demand.wantedBytes - bytes };
+  }
+
+  /** @returns whether it has written a deletion register. */
+  #evictChosen(demand: Demand): boolean {
     const keyspace = this.#keyspace;
     const sources = sourcesOf(
       keyspace,
       slot => this.#isReplicaOf(slot),
       slot => this.#ports.isFetching(slot),
     );
-    const demand = { neededBytes, wantedBytes, maxVictims: VICTIMS_PER_STEP };
+    let hasRegister = false;
     for (const { source, slot, key } of this.#hand.choose(sources, evictionPolicyOf(keyspace.policy), demand)) {
       const isString = source.store === keyspace.store;
-      const all = liveRecordsOf(keyspace, key);
       // An expired string or the remains of a collection say nothing about the key that has taken their name.
       const isReplaced = isString !== hasLiveString(keyspace.store, key, this.#host.clock.wallMs());
       if (isReplaced && isString && keyspace.collections.hidesFields(slot, key)) continue;
-      const records = isReplaced ? all.filter(recordKey => recordKey.equals(key) === isString) : all;
-      this.#evict(slot, key, records);
-      if (records.length === 0 || records.length < all.length) continue;
+      const all = this.#evictionOf(slot, key);
+      const changes = isReplaced ? all.filter(change => key.equals(change.key) === isString) : all;
+      this.#evict(slot, key, changes);
+      hasRegister ||= changes.some(change => isDeletionKey(change.key));
+      if (changes.length === 0 || changes.length < all.length) continue;
       this.evictedKeys++;
       if (this.#host.keyspaceEvents.areOn) this.#host.keyspaceEvents.publish(keyspace.policy.db, key, 'evicted');
     }
+    return hasRegister;
   }
 
   #isReplicaOf(slot: number): boolean {
     return this.evictorsOf(slot).includes(this.#host.self);
   }
 
-  /** @param records the keys of the live records to delete. */
-  #evict(slot: number, key: Buffer, records: readonly Buffer[]): void {
-    const { store, collections } = this.#keyspace;
+  /** Fields precede the expiry that may hide them, and the string comes last, because it hides all fields. */
+  #evictionOf(slot: number, key: Buffer): readonly RecordChange[] {
+    const { collections } = this.#keyspace;
+    const ofString = stringRecordOf(this.#keyspace, key).map(deletionOf);
+    if (!collections.has(slot, key)) return ofString;
+    const { records, deleter } = collections;
+    const state = collections.stateOf(key, collectionTime(this.#host.clock.wallMs(), this.#host.stamps));
+    const isDeleted = state.stats!.hasDeletions === 1 && records.unexpiredOf(key, 0).next().done;
+    const ofExpiry = records.lifetimesOf(key).map(lifetime => expiryDeletionOf(key, lifetime));
+    return [...(isDeleted ? [] : deleter.changesOf(state)), ...ofExpiry, ...ofString];
+  }
+
+  #evict(slot: number, key: Buffer, changes: readonly RecordChange[]): void {
+    const { collections } = this.#keyspace;
     if (collections.has(slot, key)) collections.uncache(key);
-    if (this.#ports.peers().length > 1) return this.#ports.expire(slot, records);
-    const map = records.some(isFieldKey) ? [fieldMapKeyOf(key)] : [];
-    for (const recordKey of [...map, ...records]) store.remove(slot, store.hashOf(recordKey), recordKey);
+    this.#write(slot, key, changes);
+  }
+
+  /** A single node needs no tombstones, and removes the records. */
+  #write(slot: number, key: Buffer, changes: readonly RecordChange[]): void {
+    if (this.#ports.peers().length > 1) return this.#ports.write(slot, changes);
+    const { store } = this.#keyspace;
+    const remove = (recordKey: Uint8Array): boolean => store.remove(slot, store.hashOf(recordKey), recordKey);
+    if (changes.some(change => isFieldKey(change.key))) remove(fieldMapKeyOf(key));
+    for (const change of changes) {
+      if (isDeletionKey(change.key)) this.#ports.write(slot, [change]);
+      else remove(change.key);
+    }
   }
 
   #evictOldest(limit: number): void {
@@ -333,6 +387,7 @@ export class RecordEvictor implements Eviction {
 
   /** Evicts all live records of a client's key. */
   evictKey(key: Buffer): void {
-    this.#evict(slotOf(key), key, liveRecordsOf(this.#keyspace, key));
+    const slot = slotOf(key);
+    this.#evict(slot, key, this.#evictionOf(slot, key));
   }
 }

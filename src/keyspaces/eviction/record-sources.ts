@@ -2,13 +2,14 @@ import { fieldKeyOf } from '../../lib/field-key.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { NO_RECORD } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
-import type { StringsAndCollections } from '../crdt/all-keys.ts';
+import { keysInSlot, type StringsAndCollections } from '../crdt/all-keys.ts';
 import { CollectionStats } from '../crdt/collection-stats.ts';
-import { isDeletionName, isExpiryName } from '../crdt/field-names.ts';
+import { expiryNameOf } from '../crdt/field-names.ts';
+import { MAX_FIELDS } from '../crdt/limits.ts';
 import type { VictimSource } from './clock-hand.ts';
 
 /** A record's share of its hash table, and its padding. */
-const RECORD_OVERHEAD_BYTES = 24;
+export const RECORD_OVERHEAD_BYTES = 24;
 
 /**
  * The strings and the CRDT collections of a keyspace, in the slots that `isEvictable` accepts.
@@ -23,6 +24,8 @@ export function sourcesOf(
   const entries = collections.records.index?.entries;
   const strings: VictimSource = {
     store,
+    isSparse: slot =>
+      entries !== undefined && store.accounts.recordsIn(slot) - keysInSlot({ store, collections }, slot) > MAX_FIELDS,
     candidateAt(slot, ref) {
       if (store.records.isTombstone(ref) || (entries !== undefined && store.records.isField(ref)) || !isEvictable(slot))
         return undefined;
@@ -48,16 +51,17 @@ export function sourcesOf(
   return [strings, others];
 }
 
-/**
- * The keys of all live records of a client's key. Fields precede the expiry that may hide them, and the string comes
- * last, because it hides all fields. A deletion register is left to the sweeper: other replicas may still need it.
- */
-export function liveRecordsOf({ store, collections }: StringsAndCollections, key: Buffer): readonly Buffer[] {
-  const slot = slotOf(key);
-  const ref = store.find(slot, store.hashOf(key), key);
-  const string = ref === NO_RECORD || store.records.isTombstone(ref) ? [] : [key];
-  if (!collections.has(slot, key)) return string;
-  const live = collections.records.liveOf(key).filter(({ name }) => !isDeletionName(name));
-  const ordered = live.toSorted((a, b) => Number(isExpiryName(a.name)) - Number(isExpiryName(b.name)));
-  return [...ordered.map(({ name }) => fieldKeyOf(key, name)), ...string];
+/** The record of a client's key that holds its string, if that is no tombstone. */
+export function stringRecordOf({ store }: StringsAndCollections, key: Buffer): readonly Buffer[] {
+  const ref = store.find(slotOf(key), store.hashOf(key), key);
+  return ref === NO_RECORD || store.records.isTombstone(ref) ? [] : [key];
+}
+
+/** The keys of the records that the eviction of a client's key deletes. The store must not change while they are read. */
+export function* liveRecordsOf(keyspace: StringsAndCollections, key: Buffer): Generator<Buffer, void> {
+  const { collections } = keyspace;
+  yield* stringRecordOf(keyspace, key);
+  if (!collections.has(slotOf(key), key)) return;
+  for (const { register } of collections.records.lifetimesOf(key)) yield fieldKeyOf(key, expiryNameOf(register));
+  for (const { name } of collections.records.unexpiredOf(key, 0)) yield fieldKeyOf(key, name);
 }

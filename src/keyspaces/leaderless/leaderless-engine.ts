@@ -176,7 +176,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       caughtUpMs: () => this.antiEntropy.caughtUpMs(keyspace),
       catchUp: missedMs => this.antiEntropy.catchUp(keyspace, missedMs),
       isCollectionBlocked: () => this.collector.isBlocked,
-      expire: (slot, keys) => this.coordinator.replicator.evict(keyspace, slot, keys),
+      write: (slot, changes) => this.coordinator.replicator.evict(keyspace, slot, changes),
       flush: upTo => this.flushes.flushUpTo(keyspace, upTo),
     };
   }

@@ -29,7 +29,7 @@ import { type CatchingUp, originOnNode } from '../causes.ts';
 import { pageOfKeys, sizesOf } from '../crdt/all-keys.ts';
 import type { SweepStep } from '../crdt/crdt-collections.ts';
 import type { Sweep } from '../crdt/expired-collections.ts';
-import { bytesAddedBy, deletionOf } from '../crdt/record-changes.ts';
+import { bytesAddedBy } from '../crdt/record-changes.ts';
 import { type ConvergenceResult, type KeyedDatabase, NEEDS_PEERS } from '../database.ts';
 import type { NextEpoch } from '../engine.ts';
 import type { EngineHost, TransactionHost } from '../engine-host.ts';
@@ -121,9 +121,7 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
       caughtUpMs: () => this.gossip.caughtUpMs,
       catchUp: missedMs => this.gossip.catchUp(missedMs),
       isCollectionBlocked: () => this.#peers().some(({ reachable }) => !reachable),
-      expire: (slot, keys) => {
-        for (const key of keys) this.keyspace.applyAll(slot, [deletionOf(key)]);
-      },
+      write: (slot, changes) => this.keyspace.applyAll(slot, changes),
       flush: upTo => this.keyspace.flush(upTo),
     };
   }

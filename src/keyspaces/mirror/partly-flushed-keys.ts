@@ -22,7 +22,11 @@ export interface PartlyFlushedKey {
 
 /** Call right after the flush. @returns undefined if nothing of the key remains. */
 export function restOf(cache: RecordReplica, key: Buffer): PartlyFlushedKey | undefined {
-  const newest = liveRefsOf(cache, key).reduce((max, ref) => Math.max(max, cache.store.records.stampOf(ref)), NO_STAMP);
+  const { store, collections } = cache;
+  // The stats bound the timestamps of fields that are too many to visit.
+  const newest = collections.isLarge(slotOf(key), key)
+    ? collections.records.index!.statsOf(key)!.newest
+    : liveRefsOf(cache, key).reduce((max, ref) => Math.max(max, store.records.stampOf(ref)), NO_STAMP);
   return newest > NO_STAMP ? { key, newest } : undefined;
 }
 
@@ -52,7 +56,7 @@ export function evictRest(cache: RecordReplica, { key, newest }: PartlyFlushedKe
   evictor.evictedKeys++;
 }
 
-function liveRefsOf(cache: RecordReplica, key: Buffer): readonly RecordRef[] {
+function liveRefsOf(cache: RecordReplica, key: Buffer): IteratorObject<RecordRef> {
   const { store } = cache;
   const slot = slotOf(key);
   return liveRecordsOf(cache, key).map(recordKey => store.find(slot, store.hashOf(recordKey), recordKey));

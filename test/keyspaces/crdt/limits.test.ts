@@ -10,25 +10,25 @@ import { CrdtNodes, pairs } from './crdt-nodes.ts';
 
 const SELECT_3 = 'needs a strong keyspace, which is linearizable: SELECT 3, or start the nodes with --preset redis';
 
-/** The replies to commands on a hash of a cache that has space for one more field. */
-function repliesAtLimit(policy: KeyspacePolicy = { ...EVENTUAL, evictionPolicy: 'allkeys-lru' }): readonly string[] {
+/** The replies to commands on a hash of 9,999 fields. */
+function repliesAtLimit(policy: KeyspacePolicy = EVENTUAL): readonly string[] {
   const client = new CrdtNodes(1, { keyspaces: [policy] }).client('n1', `HSET h ${pairs(9_999)}`);
   return ['HSET h a 1 b 2', 'HLEN h', 'HSET h a 1', 'HSET h a 2', 'HLEN h'].map(line => client.call(line));
 }
 
 describe('a keyspace with CRDT collections', () => {
-  it('accepts more than 10,000 fields, unless a member runs 0.8.0', SLOW, () => {
-    expect(repliesAtLimit(EVENTUAL)).toEqual([':2', ':10001', ':0', ':0', ':10001']);
-    plant(Cluster.prototype, 'version', { get: () => 7 });
-    expect(repliesAtLimit(EVENTUAL).at(-1)).toBe(':10000');
+  it.each(['noeviction', 'allkeys-lru'] as const)('accepts more than 10,000 fields under %s', SLOW, evictionPolicy => {
+    expect(repliesAtLimit({ ...EVENTUAL, evictionPolicy })).toEqual([':2', ':10001', ':0', ':0', ':10001']);
   });
 
-  it('accepts 10,000 fields, and no more, if it evicts', () => {
+  it('accepts 10,000 fields, and no more, while a member runs 0.8.0', () => {
+    plant(Cluster.prototype, 'version', { get: () => 7 });
     const refusal = `-ERR a collection of more than 10000 elements ${SELECT_3}`;
     expect(repliesAtLimit()).toEqual([refusal, ':9999', ':1', ':0', ':10000']);
   });
 
   it('accepts one more with a planted bug that counts one field too few', SLOW, () => {
+    plant(Cluster.prototype, 'version', { get: () => 7 });
     const size = Object.getOwnPropertyDescriptor(AccessedKey.prototype, 'size')!.get!;
     plant(AccessedKey.prototype, 'size', {
       get(this: AccessedKey) {

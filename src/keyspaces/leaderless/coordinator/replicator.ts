@@ -9,7 +9,7 @@ import { NO_RECORD, type RecordRef, type RecordStore } from '../../../storage/re
 import { NEVER, type StoredRecord } from '../../../storage/records/record.ts';
 import { deltaBetween, type ValueDelta } from '../../../storage/records/value-delta.ts';
 import { storeMutation } from '../../crdt/mutations.ts';
-import { deletionOf } from '../../crdt/record-changes.ts';
+import type { RecordChange } from '../../crdt/record-changes.ts';
 import { LONG_MESSAGE_BYTES } from '../../wire/message-type.ts';
 import { ReplicateDelta } from '../../wire/replica-messages.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
@@ -56,8 +56,7 @@ export class Replicator {
   }
 
   /** Evicts live records. Like a write at W = 1 it is not acknowledged: hints and anti-entropy repair a loss. */
-  evict(keyspace: Keyspace, slot: number, keys: readonly Uint8Array[]): void {
-    const deletions = keys.map(key => deletionOf(key));
+  evict(keyspace: Keyspace, slot: number, deletions: readonly RecordChange[]): void {
     for (const { key, mutation } of writesOf(this.#context, keyspace, slot, deletions, 1)) {
       const record = this.storeLocally(keyspace, slot, keyspace.store.hashOf(key), key, mutation);
       this.replicateWithoutWaiting(keyspace, slot, key, record);
