@@ -49,10 +49,15 @@ export class RecordDigests {
 
   /** The digest of the slot's live records, which does not depend on the tombstones that a replica has collected. */
   ofLive(slot: number, wallMs: number): Digest {
-    const hasOthers = this.#accounts.tombstoneSlots.has(slot) || this.#accounts.expiringSlots.has(slot);
-    const table = hasOthers ? this.#index.tableOf(slot) : undefined;
+    const table = this.visitsOfLive(slot) > 0 ? this.#index.tableOf(slot) : undefined;
     if (table === undefined) return this.bySlot.of(slot);
     return this.#scan(table, 0, LAST_HASH, ref => this.#records.isLive(ref, wallMs));
+  }
+
+  /** The number of records that `ofLive` visits. */
+  visitsOfLive(slot: number): number {
+    const hasOthers = this.#accounts.tombstoneSlots.has(slot) || this.#accounts.expiringSlots.has(slot);
+    return hasOthers ? this.#index.countOf(slot) : 0;
   }
 
   ofRecord(hash: number, ref: RecordRef): Digest {

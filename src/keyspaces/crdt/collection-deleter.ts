@@ -16,6 +16,9 @@ import { sizeOfSpans, type Write } from './write-order.ts';
 /** The tombstones that a key's deleter writes at a time. */
 const TOMBSTONES_PER_STEP = 500;
 
+/** The tombstones that may accompany the register of a collection with more than `MAX_FIELDS`. They take one step. */
+const MAX_EXACT_TOMBSTONES = 1_000;
+
 /** What writing to a collection needs to know of its replica. */
 export interface WriterHost {
   readonly self: ActorIndex;
@@ -69,7 +72,8 @@ export class CollectionDeleter {
     const isObserved = (write: Write): boolean =>
       deleted?.covers(write) || (!write.isIncremented && host.hasWritesUpTo(slotOf(key), write));
     const exact = records.index!.split(key, isObserved);
-    const { before, after } = sizeOfSpans(exact.after) > MAX_FIELDS ? records.index!.split(key, () => true) : exact;
+    const isTooMany = stats.fields > MAX_FIELDS && sizeOfSpans(exact.after) > MAX_EXACT_TOMBSTONES;
+    const { before, after } = isTooMany ? records.index!.split(key, () => true) : exact;
     const tombstones = tombstonesOf(records.inSpans(key, after));
     if (before.length === 0) return tombstones;
     const { actors } = records.store;
@@ -104,6 +108,10 @@ export class CollectionDeleter {
   /** The keys that may have `owedChangesOf`. */
   get owingKeys(): Iterable<Buffer> {
     return this.#owing.keys().map(name => Buffer.from(name, 'latin1'));
+  }
+
+  mayOwe(key: Buffer): boolean {
+    return this.#owing.has(keyName(key));
   }
 
   /** The next changes that this process owes for its deletion of the key. */

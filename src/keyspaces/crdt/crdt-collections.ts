@@ -35,7 +35,7 @@ const MAX_COMPACT_FIELDS = 512;
 const LARGE_VALUE_BYTES = 8 << 10;
 
 /** The limit of fields that one sweep step deletes. */
-export const FIELDS_PER_SWEEP = 1_000;
+export const FIELDS_PER_SWEEP = 500;
 
 /** How long the sweeper leaves deleted fields to their deleter, in addition to the time that their number takes. */
 const DELETER_MS = 10_000;
@@ -258,6 +258,7 @@ export class CrdtCollections implements FieldListener {
   awaitsDeleter(key: Buffer, nowMs: number): boolean {
     const deletions = this.records.deletionsOf(key);
     if (deletions === undefined || this.records.expiredOf(key, 0).next().done) return false;
+    if (this.deleter.mayOwe(key)) return true;
     return nowMs < wallMsOf(deletions.newestStamp) + DELETER_MS + fieldsMs(this.records.index!.statsOf(key)!.expired);
   }
 

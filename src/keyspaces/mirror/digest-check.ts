@@ -13,6 +13,8 @@ import { SummaryVector } from './summary-vector.ts';
 const INTERVAL_MS = 5_000;
 /** Limits the work of one interval. A larger keyspace takes several. */
 const RECORDS_PER_CHECK = 100_000;
+/** A slot is not checked while its digest needs a visit to more records, which cannot yield. */
+const MAX_VISITS = 30_000;
 const RUNS_PER_CHECK = 128;
 /** A run of slots has one digest, and is fetched whole if that differs. */
 const SLOTS_PER_RUN = SLOT_COUNT / RUNS_PER_CHECK;
@@ -81,9 +83,10 @@ export class DigestCheck {
     while (slot < SLOT_COUNT && runs.length < RUNS_PER_CHECK && records < RECORDS_PER_CHECK) {
       const first = slot;
       const end = Math.min(first + SLOTS_PER_RUN, SLOT_COUNT);
-      for (const limit = records + RECORDS_PER_RUN; slot < end && records < limit; slot++)
+      for (const limit = records + RECORDS_PER_RUN; slot < end && records < limit && isAffordable(store, slot); slot++)
         records += store.accounts.recordsIn(slot);
-      runs.push({ first, last: slot - 1, digest: digestOf(store, first, slot - 1, atMs) });
+      if (slot === first) slot++;
+      else runs.push({ first, last: slot - 1, digest: digestOf(store, first, slot - 1, atMs) });
     }
     this.#nextSlot = slot % SLOT_COUNT;
     return { runs, records };
@@ -101,6 +104,7 @@ export class DigestCheck {
     const differing = runs.filter(({ first, last, digest }) => {
       const nextChanged = changed.firstFrom(first);
       if (nextChanged >= 0 && nextChanged <= last) return false;
+      for (let slot = first; slot <= last; slot++) if (!isAffordable(store, slot)) return false;
       const [low, high] = digestOf(store, first, last, atMs);
       return low !== digest[0] || high !== digest[1];
     });
@@ -113,6 +117,10 @@ export class DigestCheck {
     });
     this.#gossip.repairFrom(from, differing.map(unknownRange));
   }
+}
+
+function isAffordable(store: RecordStore, slot: number): boolean {
+  return store.digests.visitsOfLive(slot) <= MAX_VISITS;
 }
 
 /** Covers live records only, because members collect tombstones at different times. */

@@ -331,6 +331,7 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
     const { keyspace, collections } = this;
     if (!this.#peers()[0]!.isSelf || this.departure.isLeaving || !keyspace.isComplete || keyspace.writeRefusal)
       return 'skipped';
+    if (this.isThrottled) return 'busy';
     this.#stability.reach(stampAt(this.#host.clock.wallMs()));
     const step = (): SweepStep => {
       const next = collections.sweep(key, wallMsOf(this.#stability.causallyStableUpTo));

@@ -1,5 +1,6 @@
 import { NO_STAMP } from '../../cluster/clocks/hybrid-clock.ts';
 import { assert } from '../../lib/assert.ts';
+import { isFieldKey } from '../../lib/field-key.ts';
 import {
   END_OF_KEYS,
   FIRST_POSITION,
@@ -18,6 +19,8 @@ import type { SummaryVector } from './summary-vector.ts';
 
 /** Limits the time that one part takes. */
 const RECORDS_PER_PART = 50_000;
+/** Fields are short, and a sweep changes them in bulk. A part is encoded and decoded without yielding. */
+const FIELDS_PER_PART = 3_000;
 const RECORDS_PER_SCAN = 256;
 
 /** Keys that the receiver may lack. There is rarely more than one at a position. */
@@ -85,7 +88,8 @@ export class OutgoingDelta {
     let position = FIRST_POSITION;
     let bytes = 0;
     let largeBytes = 0;
-    for (let budget = RECORDS_PER_PART; budget > 0 && bytes < maxBytes;) {
+    let fields = 0;
+    for (let budget = RECORDS_PER_PART; budget > 0 && bytes < maxBytes && fields < FIELDS_PER_PART;) {
       const isAnnounced = this.#announced !== undefined;
       const candidate: Candidate | undefined = this.#announced ?? this.#round.next().value;
       this.#announced = undefined;
@@ -102,13 +106,14 @@ export class OutgoingDelta {
         const key = store.records.keyOf(ref);
         changes.push({ key, record: store.records.read(ref) });
         bytes += deltaBytesOf(store, key, ref);
+        if (isFieldKey(key)) fields++;
       }
       budget -= candidate.visited;
       // A resumed delta must not fetch this key again: another member may still have a record from before its deletion.
       position = Math.min(position + 1, END_OF_KEYS - 1);
     }
     this.#sentBytes += bytes;
-    this.writeLimit += Math.max(bytes, partBytes) / 2;
+    this.writeLimit += (fields < FIELDS_PER_PART ? Math.max(bytes, partBytes) : bytes) / 2;
     const isRoundOver = position === END_OF_KEYS;
     const isLast = isRoundOver && this.#after.includes(summary);
     if (isRoundOver) this.#endRound();

@@ -1,6 +1,7 @@
 import { NO_STAMP, type Stamp, stampAt } from '../../cluster/clocks/hybrid-clock.ts';
+import { isFieldKey } from '../../lib/field-key.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
-import { PER_TASK } from '../../lib/time-slices.ts';
+import { PER_SLICE, PER_TASK } from '../../lib/time-slices.ts';
 import { takesDeletion } from '../space-waits.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import type { Stability } from './stability.ts';
@@ -15,6 +16,8 @@ const URGENT_RECORDS_PER_TICK = 8 * PER_TASK.lookups;
 /** A tick examines more records while tombstones are being created, so that no rate of writes outruns it. */
 const RECORDS_PER_NEW_TOMBSTONE = 4;
 const MAX_RECORDS_PER_TICK = 32 * PER_TASK.lookups;
+/** Removing a field also updates its collection's stats, and takes longer. No node deletes this many in a tick. */
+const MAX_FIELDS_PER_TICK = 2 * PER_SLICE.records;
 
 /**
  * Garbage-collects tombstones that all members have. A record from before the deletion is still ignored afterwards,
@@ -35,6 +38,8 @@ export class StableTombstones {
   #hash = 0;
   /** The number of tombstones after the last tick. */
   #tombstones = 0;
+  /** The fields that this tick has removed. */
+  #fields = 0;
 
   constructor(keyspace: MirrorKeyspace, stability: Stability, clock: Clock) {
     this.#keyspace = keyspace;
@@ -64,7 +69,9 @@ export class StableTombstones {
     }
     // Each removal needs a disk write.
     if (durability.refusal !== undefined || !takesDeletion(durability.space)) return;
-    for (let left = budget; left > 0 && this.#slot >= 0;) left -= this.#removeSome(left, stableUpTo);
+    this.#fields = 0;
+    for (let left = budget; left > 0 && this.#slot >= 0 && this.#fields < MAX_FIELDS_PER_TICK;)
+      left -= this.#removeSome(Math.min(left, PER_TASK.lookups), stableUpTo);
   }
 
   /** @returns the number of records examined, at least 1. */
@@ -82,6 +89,7 @@ export class StableTombstones {
     });
     for (const { hash, key } of stable)
       if (!collections.hidesFields(this.#slot, key)) store.remove(this.#slot, hash, key);
+    this.#fields += stable.filter(({ key }) => isFieldKey(key)).length;
     this.#hash = Math.max(0, next);
     if (next < 0) this.#slot = store.accounts.tombstoneSlots.firstFrom(this.#slot + 1);
     return visited;

@@ -13,6 +13,7 @@ import { RangeComparisons } from '../../../src/keyspaces/leaderless/coordinator/
 import { AccessedKey } from '../../../src/keyspaces/transactions/accessed-key.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { PER_SLICE, workMeter } from '../../../src/lib/time-slices.ts';
+import { Node } from '../../../src/node/node.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
 import type { Client } from '../../node/linked-nodes.ts';
@@ -271,6 +272,56 @@ describe('a large sorted set whose owner has lost its data', () => {
     nodes.advance(10_000);
     expect(nodes.fieldCounts(0, 'z')).toEqual([2 * SIZE, 2 * SIZE, 2 * SIZE]);
     expect(mostUnits).toBeLessThan(2 * PER_SLICE.lookups);
+  });
+});
+
+describe('no tick or message does much work on a large sorted set', () => {
+  /** Tracks the most work that a node does at once. */
+  function meterNodes(): { units: number } {
+    const most = { units: 0 };
+    const metered = <A extends unknown[]>(method: (...args: A) => void) => ({
+      value(this: unknown, ...args: A): void {
+        const { units } = workMeter;
+        method.apply(this, args);
+        most.units = Math.max(most.units, workMeter.units - units);
+      },
+    });
+    plant(Node.prototype, 'tick', metered(Node.prototype.tick));
+    plant(Node.prototype, 'receive', metered(Node.prototype.receive));
+    return most;
+  }
+
+  it.each([
+    [1, 'DEL z'],
+    [2, 'PEXPIRE z 1'],
+  ])('in database %i, from %s to the collection of its last tombstone', (db, line) => {
+    const nodes = defaultNodes(db === 1 ? 3 : 2);
+    const client = fill(nodes, db);
+    nodes.advance(1_000);
+    const most = meterNodes();
+    client.call(line);
+    nodes.advance(90_000);
+    expect(nodes.recordCount(db)).toBe(0);
+    expect(most.units).toBeLessThan(10 * PER_SLICE.lookups);
+  });
+
+  it('while mirrors check their digests beside a tombstone that they cannot collect', () => {
+    const nodes = new CrdtNodes(3);
+    nodes.disconnect('n3');
+    fill(nodes, 2, 'n1', 3 * SIZE).call('ZREM z m0');
+    nodes.advance(2_000);
+    const most = meterNodes();
+    nodes.advance(20_000);
+    expect(most.units).toBeLessThan(SIZE);
+  });
+
+  it('when its DEL meets thousands of counters', () => {
+    const nodes = new CrdtNodes(1);
+    const client = fill(nodes, 2);
+    client.call(`EVAL "for i = 1, 5000 do redis.call('ZINCRBY', KEYS[1], 5, 'm' .. i) end" 1 z`);
+    nodes.advance(100);
+    const { units } = workMeter;
+    expect([client.call('DEL z'), workMeter.units - units < PER_SLICE.lookups]).toEqual([':1', true]);
   });
 });
 

@@ -3,6 +3,12 @@ import type { TombstoneEntry } from '../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { tombstonesFrom } from './tombstones.ts';
 
+/**
+ * A slot with more records gets batches of half the size. It may fill all batches in flight, which share a barrier and
+ * are then removed in one event-loop iteration.
+ */
+const LARGE_SLOT_RECORDS = 10_000;
+
 /** Tombstones of slots with the same replicas: the content of a batch. */
 export interface TombstoneGroup {
   readonly keyspace: Keyspace;
@@ -71,8 +77,9 @@ export class TombstoneScan {
         this.#slotIndex = 0;
         if (tombstones !== undefined) return tombstones;
       } else {
-        left -= this.#scanSlot(group.keyspace, slot, Math.min(left, limit));
-        if (this.#entries.length >= limit) return this.#takeEntries(group);
+        const most = group.keyspace.store.accounts.recordsIn(slot) > LARGE_SLOT_RECORDS ? Math.ceil(limit / 2) : limit;
+        left -= this.#scanSlot(group.keyspace, slot, Math.min(left, most));
+        if (this.#entries.length >= most) return this.#takeEntries(group);
       }
     }
     return undefined;
