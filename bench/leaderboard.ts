@@ -1,11 +1,12 @@
 /**
  * One sorted set on three in-memory nodes: the CPU time of commands at 10,000 members and at a million, the bytes per
- * member, and the longest pause of any node (`harness/pause-probe.ts`) while the set is loaded for ranks, and in the
- * `--seconds` after a `DEL`, an expiry, or the start of an empty node's repair. Exits with 1 if a command costs over twice as
- * much at the larger size, or a pause takes 100 ms.
+ * member, and the longest pause of any node (`harness/pause-probe.ts`) while the set is loaded for ranks, repaired on an
+ * empty node, deleted or expired, each until the last record. A client on each node increments and reads it during the
+ * repair. Exits with 1 if a command costs over twice as much at the larger size, or a pause takes 100 ms.
  *
  *     npm run bench -- leaderboard
- *     npm run bench -- leaderboard --dbs 1,3 --only costs,del --members 200000 --seconds 30
+ *     npm run bench -- leaderboard --dbs 1,3 --only costs,del --members 200000
+ *     npm run bench -- leaderboard --dbs 0 --regions
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,20 +23,23 @@ import { ServerProcess } from './harness/server-process.ts';
 import { startCoterie, untilFormed } from './harness/start-coterie.ts';
 import { median } from './harness/statistics.ts';
 
-const [KEY, STRONG_DB, SMALL] = ['board', 3, 10_000];
+const [KEY, QUORUM_DB, STRONG_DB, SMALL] = ['board', 1, 3, 10_000];
 const [MAX_RATIO, MAX_PAUSE_MS] = [2, 100];
 const [MEMBERS_PER_ZADD, ROUNDS, REQUESTS, PIPELINE] = [500, 3, 1_500, 50];
 const TIMEOUT_MS = 600_000;
-const PHASES = ['costs', 'del', 'expiry', 'repair'] as const;
+/** With `--regions`, by node. */
+const REGIONS = ['east', 'east', 'west'] as const;
+/** A quorum read would load the set only at its first owner, which has it from the writes. */
+const READ_LOCALLY = ['COTERIE', 'CONSISTENCY', 'READ', '1'];
+const PHASES = ['costs', 'repair', 'del', 'expiry'] as const;
 type Phase = (typeof PHASES)[number];
 
 const flags = readFlags({
   dbs: { type: 'string', default: '0,1,2,3' },
   members: { type: 'string', default: '1000000' },
   only: { type: 'string', default: PHASES.join(',') },
-  seconds: { type: 'string', default: '120' },
+  regions: { type: 'boolean', default: false },
 });
-const seconds = orRefuse(() => numberFlag('seconds', flags.seconds, 1, 3_600));
 const phases = flags.only.split(',').map(name =>
   orRefuse(() => {
     const phase = PHASES.find(each => each === name);
@@ -61,18 +65,21 @@ const COMMANDS: Readonly<Record<string, (size: number) => string[]>> = {
 const figures = new Map<string, Map<number, string>>();
 let hasFailed = false;
 
-/** One phase in one database, on a cluster of its own. */
+/** Phases in one database, on a cluster of their own. */
 class Run {
   readonly #db: number;
   #cluster: Contestant;
+  #isFull = false;
+  /** By the name of the action. */
+  readonly #longestMs = new Map<string, number>();
 
   constructor(db: number, cluster: Contestant) {
     this.#db = db;
     this.#cluster = cluster;
   }
 
-  async measure(phase: Phase): Promise<void> {
-    await (phase === 'costs' ? this.#measureCosts() : this.#measurePauses(phase));
+  async measure(wanted: readonly Phase[]): Promise<void> {
+    for (const phase of wanted) await (phase === 'costs' ? this.#measureCosts() : this.#measurePauses(phase));
     await this.#cluster.stop();
   }
 
@@ -89,13 +96,41 @@ class Run {
   }
 
   async #measurePauses(phase: Exclude<Phase, 'costs'>): Promise<void> {
-    await this.#fill(0, members);
-    await this.#pause('load', () => this.#rankOnAll());
+    if (!this.#isFull) {
+      await this.#fill(0, members);
+      await this.#pause('load', () => this.#rankOnAll(READ_LOCALLY));
+    }
+    this.#isFull = phase === 'repair';
     if (phase === 'repair') await this.#replaceNode();
     await this.#pause(phase, async () => {
-      if (phase !== 'repair') await this.#send(0, [phase === 'del' ? ['DEL', KEY] : ['PEXPIRE', KEY, '100']]);
-      await sleep(1000 * seconds);
+      if (phase === 'repair') return this.#useUntilRepaired();
+      await this.#send(0, [phase === 'del' ? ['DEL', KEY] : ['PEXPIRE', KEY, '100']]);
+      await this.#untilAll(async node => (await this.#figureOf(node, 'used_bytes')) < members);
     });
+  }
+
+  async #useUntilRepaired(): Promise<void> {
+    let [sent, failed] = [0, 0];
+    const isRepaired = async (): Promise<boolean> =>
+      (await this.#figureOf(2, 'refilling_slots')) === 0 && (await this.#figureOf(2, 'used_bytes')) > members;
+    for (; !(await isRepaired()); await sleep(20))
+      for (const { port } of this.#cluster.servers) {
+        const commands = Object.values(COMMANDS).map(commandOf => commandOf(members));
+        const requests = [['SELECT', `${this.#db}`], ...commands];
+        const replies = await sendRequests({ host: '127.0.0.1', port }, requests, TIMEOUT_MS);
+        const errors = replies.filter(reply => reply instanceof Error);
+        for (const { message } of errors) process.stderr.write(`during the repair: ${message}\n`);
+        sent += commands.length;
+        failed += errors.length;
+      }
+    await this.#rankOnAll();
+    this.#report('Commands that fail during the repair', `${grouped(failed)} of ${grouped(sent)}`);
+  }
+
+  /** A number in the node's `INFO` line of the keyspace. */
+  async #figureOf(node: number, name: 'used_bytes' | 'refilling_slots'): Promise<number> {
+    const info = String(await this.#send(node, [['INFO', 'everything']]));
+    return Number([...info.matchAll(new RegExp(`policy=.*,${name}=(\\d+)`, 'g'))][this.#db]![1]);
   }
 
   #report(name: string, figure: string, isMissed = false): void {
@@ -132,8 +167,9 @@ class Run {
     await this.#untilAll(async node => (await this.#send(node, [['ZCARD', KEY]]))[0] === to);
   }
 
-  async #rankOnAll(): Promise<void> {
-    for (const node of this.#cluster.servers.keys()) await this.#send(node, [['ZREVRANK', KEY, memberOf(0)]]);
+  async #rankOnAll(...setup: readonly string[][]): Promise<void> {
+    const commands = [...(this.#db === QUORUM_DB ? setup : []), ['ZREVRANK', KEY, memberOf(0)]];
+    for (const node of this.#cluster.servers.keys()) await this.#send(node, commands);
   }
 
   /** The median CPU time of all nodes per command, in µs, with a client on each node. The first round warms up. */
@@ -165,7 +201,11 @@ class Run {
     writeFileSync(pauseLog, '');
     await action();
     const pauses = readFileSync(pauseLog, 'utf8').trim().split('\n');
-    const longestMs = pauses.reduce((longest, line) => Math.max(longest, Number(line.split(' ')[1] ?? 0)), 0);
+    const longestMs = pauses.reduce(
+      (longest, line) => Math.max(longest, Number(line.split(' ')[1] ?? 0)),
+      this.#longestMs.get(name) ?? 0,
+    );
+    this.#longestMs.set(name, longestMs);
     this.#report(`Longest pause, ms: ${name}`, grouped(longestMs), longestMs >= MAX_PAUSE_MS);
   }
 
@@ -186,10 +226,18 @@ class Run {
 
 const { program } = await buildCheckout();
 const probe = ['--import', fileURLToPath(new URL('harness/pause-probe.ts', import.meta.url))];
-for (const phase of phases)
-  for (const db of dbs)
-    if (phase === 'costs' || db !== STRONG_DB)
-      await new Run(db, await startCoterie(3, probe, 'none', { program })).measure(phase);
+const start = (): Promise<Contestant> => {
+  const regions = [...REGIONS];
+  return startCoterie(3, probe, 'none', {
+    program,
+    flags: () => (flags.regions ? ['--region', regions.shift()!] : []),
+  });
+};
+const pausePhases = PHASES.filter(phase => phase !== 'costs' && phases.includes(phase));
+for (const db of dbs) {
+  if (phases.includes('costs')) await new Run(db, await start()).measure(['costs']);
+  if (pausePhases.length > 0 && db !== STRONG_DB) await new Run(db, await start()).measure(pausePhases);
+}
 
 const rows = [...figures].map(([name, byDb]) => [name, ...dbs.map(db => byDb.get(db) ?? '')]);
 const table = markdownTable(['', ...dbs.map(db => `database ${db}`)], rows);
