@@ -89,6 +89,8 @@ export interface SlotTransaction extends OperationBase, Transaction {
   readonly isWrite: boolean;
   /** See `needsFirstOwner`. */
   readonly needsFirstOwner: boolean;
+  /** Set on a read that the slot's first owner has forwarded to this node, which must not send it back. */
+  readonly isFromFirstOwner?: boolean;
   /** W, and R for the preceding reads. */
   readonly need: ReplicaCount;
   readonly readNeed: ReplicaCount;

@@ -130,6 +130,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       catchUp: this.catchUp,
       firstOwners: this.firstOwners,
       forward: (keyspace, operation, sink) => this.forwarder.forward(keyspace, operation, sink),
+      forwardElsewhere: (...args) => this.forwarder.forwardElsewhere(...args),
     });
     this.forwarder = new Forwarder(this.context, this.coordinator, this.firstOwners);
     this.forwardServer = new ForwardServer(this.context, this.coordinator, this.firstOwners, this.forwarder);

@@ -1,4 +1,5 @@
 import { expect } from 'vitest';
+import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
@@ -14,8 +15,8 @@ export class CrdtNodes extends LinkedNodes {
     super({ keyspaces: KEYSPACES, alone: count === 1, ...options }, undefined, count);
   }
 
-  static onDisks(): CrdtNodes {
-    return new CrdtNodes(3, { keyspaces: KEYSPACES.map(policy => ({ ...policy, durability: 'sync' })) });
+  static onDisks(more: Partial<KeyspacePolicy> = {}): CrdtNodes {
+    return new CrdtNodes(3, { keyspaces: KEYSPACES.map(policy => ({ ...policy, durability: 'sync', ...more })) });
   }
 
   /** Kills all nodes at once, a second after the last command, and restarts them. */

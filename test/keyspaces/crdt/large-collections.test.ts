@@ -10,6 +10,7 @@ import { FieldRecords } from '../../../src/keyspaces/crdt/field-records.ts';
 import { MAX_FIELDS } from '../../../src/keyspaces/crdt/limits.ts';
 import { AntiEntropy } from '../../../src/keyspaces/leaderless/anti-entropy/anti-entropy.ts';
 import { RangeComparisons } from '../../../src/keyspaces/leaderless/coordinator/range-comparisons.ts';
+import { ReadCoordinator } from '../../../src/keyspaces/leaderless/coordinator/read-coordinator.ts';
 import { AccessedKey } from '../../../src/keyspaces/transactions/accessed-key.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { PER_SLICE, workMeter } from '../../../src/lib/time-slices.ts';
@@ -211,9 +212,35 @@ describe('a quorum read of a large sorted set', () => {
   });
 });
 
+it.each([0, 1, 2])('a large sorted set is read at a quorum while owner %i lacks thousands of increments', position => {
+  const nodes = CrdtNodes.onDisks({ coordinator: 'first' });
+  const owners = ownersOf(nodes, 1, 'z');
+  const [away, other] = [owners[position]!, owners.at(position - 1)!];
+  fill(nodes, 1, other);
+  nodes.advance(15_000);
+  nodes.crash(away);
+  nodes.advance(1_000);
+  const script = "for i = 0, 2999 do redis.call('ZINCRBY', KEYS[1], 100000, 'm' .. i) end";
+  expect(nodes.at(other, 1).call(`EVAL "${script}" 1 z`)).toBe('$-1');
+  const repairs: readonly number[] = [MessageType.syncPage, MessageType.hint];
+  nodes.lost = ({ bytes }) => repairs.includes(bytes[0]!);
+  nodes.start(away);
+  nodes.advance(100);
+  nodes.connect(away);
+  nodes.advance(1_000);
+  const reads = vi.spyOn(ReadCoordinator.prototype, 'read');
+  for (const [i, name] of owners.entries()) {
+    const client = nodes.at(name, 1);
+    expect(client.call(`ZINCRBY z 100000 m${i}`)).toBe(`$6 ${200_000 + i}`);
+    expect(plain(client.call(`ZRANGE z ${i} ${i + 1} REV`))).toBe('m0 m2999');
+  }
+  // It would take one for each field.
+  expect(reads.mock.calls.length).toBeLessThan(100);
+});
+
 describe('a large sorted set whose owner has lost its data', () => {
   const restart = (nodes: CrdtNodes, name: string): void => {
-    nodes.kill(name);
+    nodes.crash(name);
     nodes.start(name);
     nodes.advance(100);
     nodes.connect(name);

@@ -113,7 +113,7 @@ it('writes get their memory from an evicted collection, however slowly its tombs
 it('no step deletes all fields of a large collection', () => {
   const cache = new Cache(EVENTUAL, 'allkeys-lru', 1);
   const most = meterSteps();
-  plant(storedKeyspace(cache.nodes.node('n1'), EVENTUAL.db)!.policy, 'maxMemoryBytes', { get: () => LIMIT / 4 });
+  plant(cache.nodes.node('n1').cluster!.databaseOf(EVENTUAL.db)!.policy, 'maxMemoryBytes', { get: () => LIMIT / 4 });
   cache.nodes.advance(1_000);
   expect(cache.sizes()).toEqual([0]);
   // Deleting a field is over 60 units.

@@ -51,12 +51,13 @@ export class FieldComparisons {
     return this.#polls.size + this.ranges.polls.size;
   }
 
-  /** `done` is called once, possibly synchronously. */
+  /** `done` is called once, possibly synchronously. @param hasSpare as for `RangeComparisons.find`. */
   find(
     keyspace: Keyspace,
     bytes: Uint8Array,
     wanted: FieldsToRead,
     others: readonly OtherFields[],
+    hasSpare: boolean,
     done: FieldsReceiver,
   ): void {
     const { clock, stamps, epoch, codec, limits, send } = this.#context;
@@ -70,7 +71,8 @@ export class FieldComparisons {
     }
     const members = others.map(({ peer }) => peer);
     const isLarge = (stats?.fields ?? 0) > MAX_FIELDS && this.#context.clusterVersion() >= SINCE.largeCollections;
-    if (isLarge || others.some(({ summary }) => summary?.writes)) return this.ranges.find(keyspace, key, members, done);
+    if (isLarge || others.some(({ summary }) => summary?.writes))
+      return this.ranges.find(keyspace, key, members, done, hasSpare);
     const own = keyspace.collections.records.bucketsOf(key, bucketCountFor(stats?.fields ?? 0));
     const { digests } = own;
     const fieldKeys = new Map<string, Buffer>();

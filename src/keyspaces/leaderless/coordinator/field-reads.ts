@@ -7,7 +7,8 @@ import { forEachLimit } from '../../../lib/for-each-limit.ts';
 import { isSameDigest } from '../../crdt/field-buckets.ts';
 import type { OtherFields } from './field-comparisons.ts';
 import { type KeyRead, MOVED, type PendingRead, type ReadContinuation, type ReadResult } from './pending-read.ts';
-import type { ReadPurpose } from './read-quorum.ts';
+import type { Owner, ReadPurpose } from './read-quorum.ts';
+import { isReady } from './replica-selection.ts';
 
 /** The limit on concurrent field reads per key. */
 const MAX_FIELD_READS = 1_000;
@@ -26,6 +27,14 @@ export function recordDifferingFields(read: PendingRead, answer: OtherFields, is
   const writes = read.purpose === 'removal' || read.request.need === 'all' ? undefined : answer.summary?.writes;
   if (writes && writes.othersStamp <= keyspace.vectors.marks.floor && keyspace.hasWritesUpTo(slot, writes)) return;
   read.otherFields = [...read.otherFields.filter(({ peer }) => peer !== answer.peer), answer];
+}
+
+/** Whether the read could reach its quorum without the one replica that differs, and wait for no other. */
+export function hasSpareReplica({ request, purpose, quorum, otherFields }: PendingRead): boolean {
+  if (purpose !== 'value' || otherFields.length !== 1 || request.avoided || request.witnesses) return false;
+  const isUsable = (owner: Owner): boolean =>
+    owner.peer !== otherFields[0]!.peer && isReady(owner.peer) && !owner.peer.isRemote;
+  return quorum.need > 1 && quorum.owners.filter(isUsable).length >= quorum.need;
 }
 
 /** Reads the fields, and completes the read with their first failure, or else with the result for the key itself. */

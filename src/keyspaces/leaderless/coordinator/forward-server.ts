@@ -127,9 +127,15 @@ export class ForwardServer {
         collect(index, outcome);
         order.done(index);
       };
-      this.#run(keyspace, operation, { complete, extendDeadline });
+      this.#run(keyspace, this.#asReceivedFrom(from, keyspace, operation), { complete, extendDeadline });
     });
     order.startAll();
+  }
+
+  #asReceivedFrom(from: Peer, keyspace: Keyspace, operation: KeyOperation): KeyOperation {
+    if (operation.kind !== 'transaction' || operation.isWrite) return operation;
+    const isFromFirstOwner = this.#firstOwners.firstOwnerOf(keyspace, operation.slot) === from;
+    return isFromFirstOwner ? { ...operation, isFromFirstOwner } : operation;
   }
 
   #run(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {

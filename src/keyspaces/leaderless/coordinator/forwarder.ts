@@ -147,8 +147,7 @@ export class Forwarder {
     if (!keyspace.durability.isOnDisk || isWrite(operation)) return sink;
     const complete = (outcome: Outcome): void => {
       if (!this.suitsOtherOwner(keyspace, operation, outcome)) return sink.complete(outcome);
-      const index = candidatesFor(keyspace, operation).indexOf(this.#context.here);
-      this.forward(keyspace, operation, sink, index < 0 ? 0 : 1 << index);
+      this.forwardElsewhere(keyspace, operation, sink, NO_DISK_SPACE);
     };
     return inFrontOf(sink, complete);
   }
@@ -158,17 +157,29 @@ export class Forwarder {
     return !isWrite(operation) && this.#firstOwners.routeOf(keyspace, operation) === undefined;
   }
 
-  /** @param declined the bits of the candidates that are known not to run the operation. */
-  forward(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink, declined = 0): void {
-    this.#begin(keyspace, [operation], sink, declined);
+  forward(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {
+    this.#begin(keyspace, [operation], sink);
+  }
+
+  /** Forwards an operation to any candidate but this node. @param reason for the client, if there is none. */
+  forwardElsewhere(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink, reason: string): void {
+    const index = candidatesFor(keyspace, operation).indexOf(this.#context.here);
+    this.#begin(keyspace, [operation], sink, index < 0 ? 0 : 1 << index, reason);
   }
 
   /** A run goes where its first operation belongs. */
   forwardRun(keyspace: Keyspace, run: Run): void {
-    this.#begin(keyspace, run.operations, run, 0);
+    this.#begin(keyspace, run.operations, run);
   }
 
-  #begin(keyspace: Keyspace, operations: readonly KeyOperation[], sink: OutcomeSink, declined: number): void {
+  /** @param declined the bits of the candidates that are known not to run the operations, for this reason. */
+  #begin(
+    keyspace: Keyspace,
+    operations: readonly KeyOperation[],
+    sink: OutcomeSink,
+    declined = 0,
+    reason?: string,
+  ): void {
     const { clock, counters, limits } = this.#context;
     if (this.#pending.size >= limits.maxPendingOperations) {
       return sink.complete({ status: 'unavailable', reason: `${this.#pending.size} operations are being forwarded` });
@@ -191,7 +202,7 @@ export class Forwarder {
       lastSentMs: startedMs,
       transferMs: transferMs(valueBytesOf(last) * replicas.length) + forwardedFieldsMs(argumentCountOf(last)),
       remoteMs: REMOTE_ROUND_TRIPS * maxRoundTripMs(replicas),
-      declined: declined === 0 ? undefined : NO_DISK_SPACE,
+      declined: declined === 0 ? undefined : reason,
       hasMoved: false,
       isRouted: false,
       isWaiting: false,

@@ -1,3 +1,4 @@
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { ReadOperation } from '../../../commands/core/key-operation.ts';
 import type { Digest } from '../../../storage/merkle/contribution.ts';
 import type { LiveValue } from '../../../storage/operations/outcome.ts';
@@ -11,6 +12,8 @@ import { type Merged, type ReadPurpose, ReadQuorum } from './read-quorum.ts';
 /** What to read, and with which R. */
 export type KeyRead = Pick<ReadOperation, 'slot' | 'key' | 'need' | 'witnesses' | 'unconfirmedSinceMs'> & {
   readonly fields?: FieldsToRead;
+  /** An owner that is not queried, because it differs in too many fields of the key. */
+  readonly avoided?: Peer;
 };
 
 /**

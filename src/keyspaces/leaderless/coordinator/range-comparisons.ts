@@ -19,7 +19,11 @@ const RANGES_PER_MESSAGE = 16;
 /** A response ends after the range in which it has visited this many records. */
 const RECORDS_PER_MESSAGE = 4_000;
 
-const TOO_DIFFERENT = 'the replicas differ in too many fields of this collection, until anti-entropy has repaired them';
+/** If this many parts of all hashes differ, so do about 700 fields or more. */
+const FAR_PARTS = RANGE_PARTS - RANGE_PARTS / 16;
+
+export const TOO_DIFFERENT =
+  'the replicas differ in too many fields of this collection, until anti-entropy has repaired them';
 
 /**
  * Like `FieldComparisons`, for a collection that is too large to hash into buckets. It descends two levels of the Merkle
@@ -35,12 +39,16 @@ export class RangeComparisons {
     this.polls = new Polls({ clock: context.clock, firstId: firstOperationId(context) });
   }
 
-  /** @param done gets the field keys to read, or an error text for the client. */
+  /**
+   * @param done gets the field keys to read, or an error text for the client.
+   * @param hasSpare whether another replica can be read instead. Hundreds of differences are then `TOO_DIFFERENT`.
+   */
   find(
     keyspace: Keyspace,
     key: Buffer,
     peers: readonly Peer[],
     done: (found: readonly Buffer[] | string) => void,
+    hasSpare: boolean,
   ): void {
     const { store, db, collections } = keyspace;
     const { codec, send, limits } = this.#context;
@@ -50,7 +58,7 @@ export class RangeComparisons {
       const peer = peers[index];
       if (peer === undefined) return done([...fieldKeys.values()]);
       if (hashes.length === 0) return compare(index + 1, ALL_BITS, [0]);
-      if (listed > MAX_ELEMENTS_OF_COMMAND) return done(TOO_DIFFERENT);
+      if (listed > MAX_ELEMENTS_OF_COMMAND || (hasSpare && hashes.length >= FAR_PARTS)) return done(TOO_DIFFERENT);
       const ranges = hashes
         .slice(0, RANGES_PER_MESSAGE)
         .map(fromHash => ({ fromHash, digests: partsOf(store, slotOf(key), fromHash, bits) }));

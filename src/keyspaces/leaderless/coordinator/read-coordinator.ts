@@ -16,7 +16,7 @@ import type { Keyspace } from '../keyspace/keyspace.ts';
 import { applyForReader, type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/replication-context.ts';
 import { BatchedReads } from './batched-reads.ts';
 import { FieldComparisons, type OtherFields } from './field-comparisons.ts';
-import { readFields, recordDifferingFields } from './field-reads.ts';
+import { hasSpareReplica, readFields, recordDifferingFields } from './field-reads.ts';
 import type { FirstOwners } from './first-owners.ts';
 import {
   beginQuorum,
@@ -28,6 +28,7 @@ import {
   type ReadContinuation,
   type ReadResult,
 } from './pending-read.ts';
+import { TOO_DIFFERENT } from './range-comparisons.ts';
 import { hasResponded, type ReadDecision, type ReadPurpose } from './read-quorum.ts';
 import { ReadRepair } from './read-repair.ts';
 import { isPreferredReplica, rebuildAdvice } from './replica-selection.ts';
@@ -266,7 +267,10 @@ export class ReadCoordinator {
     const { keyspace, key } = read.here;
     const nowMs = clock.monotonicMs();
     const unqueried = read.quorum.owners.filter(
-      owner => !owner.isQueried && (state === 'behind-session' || read.quorum.isEligible(owner)),
+      owner =>
+        !owner.isQueried &&
+        owner.peer !== read.request.avoided &&
+        (state === 'behind-session' || read.quorum.isEligible(owner)),
     );
     let queried = 0;
     while (queried < count && unqueried.length > 0) {
@@ -351,7 +355,10 @@ export class ReadCoordinator {
       if (!isUncertain || keyspace.findCollection(key) !== undefined) return read.done(ofFields);
       this.#readFields({ ...read, request: { ...request, fields: 'all' } }, result);
     };
-    this.comparisons.find(keyspace, key, wanted, otherFields, fieldKeys => {
+    const hasSpare = hasSpareReplica(read);
+    this.comparisons.find(keyspace, key, wanted, otherFields, hasSpare, fieldKeys => {
+      if (fieldKeys === TOO_DIFFERENT && hasSpare)
+        return this.#readAgain({ ...read, request: { ...request, avoided: otherFields[0]!.peer } }, fieldKeys);
       if (typeof fieldKeys === 'string') return this.#readAgain(read, fieldKeys);
       const recordKeys = readsMap ? [fieldMapKeyOf(key), ...fieldKeys] : fieldKeys;
       readFields({ ...read, done }, result, recordKeys, (field, purpose, next) =>

@@ -34,6 +34,7 @@ import { heldTotals } from './overwrites.ts';
 import type { KeyRead, ReadContinuation, ReadResult } from './pending-read.ts';
 import { type ForwardOperation, failureOf, type ReadCoordinator } from './read-coordinator.ts';
 import type { ReadPurpose } from './read-quorum.ts';
+import { isReady } from './replica-selection.ts';
 import { LARGE_BYTES, type SendWindow } from './send-window.ts';
 import type { WriteCoordinator } from './write-coordinator.ts';
 
@@ -41,6 +42,7 @@ import type { WriteCoordinator } from './write-coordinator.ts';
 const MAX_DISCARDED_RUNS = 3;
 
 const UNREAD_KEYS = 'the script keeps accessing new keys, which this node may lack while it catches up';
+const CATCHING_UP = 'the first owner of this collection is catching up, and no other can be reached';
 const TOO_SLOW = `the transaction would block its owner for over ${MAX_PAUSE_MS / 1000} s, and has changed nothing`;
 
 export interface Routing {
@@ -48,6 +50,8 @@ export interface Routing {
   readonly firstOwners: FirstOwners;
   /** Takes over an operation whose slot moves to another coordinator before it has had any effect. */
   readonly forward: ForwardOperation;
+  /** As in `Forwarder`. */
+  readonly forwardElsewhere: (keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink, reason: string) => void;
 }
 
 interface Parts extends Routing {
@@ -111,14 +115,27 @@ export class TransactionCoordinator {
     if (operation.call === undefined) return this.#readAll(keyspace, operation, first, done);
     const { slot, key, readNeed: need, witnesses, call: fields, unconfirmedSinceMs } = operation;
     if (operation.isWrite) return this.#read(keyspace, { slot, key, need, witnesses, fields }, 'value', done);
-    // The node that writes a large collection need not compare it (`recordDifferingFields`). A node that is rebuilding
-    // cannot tell its size, and would have to fetch all of it.
-    const mayBeLarge =
-      keyspace.collections.isLarge(slot, key) ||
-      (keyspace.rebuild.isPending(slot) && this.#context.clusterVersion() >= SINCE.largeCollections);
-    const prefersWriter = mayBeLarge && keyspace.placement.needOf(need) > 1 && !isPagedDump(fields);
-    if (prefersWriter && this.hasMoved(keyspace, { ...operation, needsFirstOwner: true }, sink)) return;
+    if (!isPagedDump(fields) && this.#hasForwardedLargeRead(keyspace, operation, sink)) return;
     this.#parts.reads.readBatched(keyspace, { slot, key, need, witnesses, fields, unconfirmedSinceMs }, done);
+  }
+
+  /**
+   * Sends the quorum read of a large collection to a node that need not fetch its fields. That is the one that writes it
+   * (`recordDifferingFields`), unless that has been away and is catching up.
+   */
+  #hasForwardedLargeRead(keyspace: Keyspace, operation: SlotTransaction, sink: OutcomeSink): boolean {
+    const { slot, key, readNeed } = operation;
+    const { placement, collections, rebuild } = keyspace;
+    if (placement.needOf(readNeed) === 1 || operation.isFromFirstOwner) return false;
+    // A node that is rebuilding cannot tell the size.
+    if (!collections.isLarge(slot, key) && !rebuild.isPending(slot)) return false;
+    if (this.#context.clusterVersion() < SINCE.largeCollections) return false;
+    if (this.hasMoved(keyspace, { ...operation, needsFirstOwner: true }, sink)) return true;
+    const { catchUp, firstOwners, forwardElsewhere } = this.#parts;
+    if (!catchUp.isCatchingUp || firstOwners.firstOwnerOf(keyspace, slot) !== this.#context.here) return false;
+    if (placement.localReplicasOf(slot).filter(isReady).length <= placement.needOf(readNeed)) return false;
+    forwardElsewhere(keyspace, { ...operation, needsFirstOwner: false }, sink, CATCHING_UP);
+    return true;
   }
 
   /** Whether the write is a plain `SET` that need not read first. */
