@@ -6,8 +6,8 @@ import { type CachedField, type CollectionCache, LOADING_KEY } from './collectio
 import { typeOfName } from './field-names.ts';
 import type { FieldRecords, KeyState, LiveField } from './field-records.ts';
 
-/** Inserting a member into a sorted set costs as much as writing two records. */
-const RECORDS_PER_SLICE = PER_SLICE.records / 2;
+/** Inserting a member into the two trees of a large sorted set costs as much as two short commands. */
+const RECORDS_PER_SLICE = PER_SLICE.commands / 2;
 
 /** @param error for the client, if the collection does not fit. */
 export type Loaded = (error?: string) => void;

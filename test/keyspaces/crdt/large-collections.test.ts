@@ -282,6 +282,31 @@ describe('a large sorted set whose owner has lost its data', () => {
     expect(nodes.fieldCounts(1, 'z').filter(count => count < 100)).toHaveLength(1);
   });
 
+  it('is read by a session at R = 1, which compares it only with the owner that has its write', () => {
+    const nodes = defaultNodes(3);
+    const [first, second, third] = ownersOf(nodes, 0, 'z') as [string, string, string];
+    const client = fill(nodes, 0, second);
+    nodes.advance(30_000);
+    const lost: readonly number[] = [MessageType.syncPageReply, MessageType.replicate, MessageType.batchedWrites];
+    nodes.lost = ({ bytes }) => bytes[0] === MessageType.syncPageReply;
+    restart(nodes, third);
+    nodes.advance(3_000);
+    const comparisons = vi.spyOn(RangeComparisons.prototype, 'find');
+    nodes.lost = ({ bytes }) => lost.includes(bytes[0]!);
+    client.call('ZADD z -1 new');
+    const late: Parameters<typeof nodes.lost>[0][] = [];
+    nodes.lost = envelope =>
+      lost.includes(envelope.bytes[0]!) ||
+      (envelope.bytes[0] === MessageType.readReply && envelope.from === first && late.push(envelope) > 0);
+    client.send('ZRANGE z 0 0');
+    nodes.advance(60);
+    nodes.lost = ({ bytes }) => lost.includes(bytes[0]!);
+    for (const { from, to, bytes } of late) nodes.node(to).receive(from, bytes);
+    nodes.advance(100);
+    expect(plain(client.received())).toBe('new');
+    expect(comparisons.mock.calls.flatMap(([, , compared]) => compared.map(({ name }) => name))).toEqual([first]);
+  });
+
   it('is repaired in pages of little work', () => {
     const nodes = new CrdtNodes(3);
     fill(nodes, 0, 'n1', 2 * SIZE);

@@ -15,12 +15,13 @@ const MAX_FIELD_READS = 1_000;
 
 /**
  * Records an owner whose fields match the local ones neither now nor at the start of the read. One that merely lags in a
- * large collection is left to catch up, except by a deletion and at `all`, which must repair it. So is one that is
- * rebuilding, whose response does not count, unless it may be a session's witness.
+ * large collection is left to catch up, except by a deletion and at `all`, which must repair it.
+ *
+ * @param isNeeded whether the result depends on this response. Otherwise a large collection is not compared.
  */
-export function recordDifferingFields(read: PendingRead, answer: OtherFields, isRebuilding: boolean): void {
+export function recordDifferingFields(read: PendingRead, answer: OtherFields, isNeeded: boolean): void {
   const { keyspace, slot, key } = read.here;
-  if (isRebuilding && read.request.witnesses === undefined && keyspace.collections.isLarge(slot, key)) return;
+  if (!isNeeded && keyspace.collections.isLarge(slot, key)) return;
   const digest = answer.summary?.digest;
   if (isSameDigest(digest, read.knownFields)) return;
   if (isSameDigest(digest, keyspace.collections.digestOf(key))) return;

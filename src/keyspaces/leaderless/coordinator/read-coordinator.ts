@@ -182,10 +182,16 @@ export class ReadCoordinator {
       }
       applyForReader(this.#context, from, keyspace, slot, key, reply.record);
     }
-    recordDifferingFields(read, { peer: from, summary: reply.fields }, reply.rebuilding);
+    recordDifferingFields(read, { peer: from, summary: reply.fields }, this.#isNeeded(read, from, reply.rebuilding));
     const held = reply.status === 'same' ? read.known : reply.record && versionOf(reply.record);
     read.quorum.add(owner, reply.rebuilding ? 'rebuilding' : 'complete', held);
     this.#advance(read, reply.id);
+  }
+
+  /** Whether a response is that of a session's witness, or may count towards R. */
+  #isNeeded({ request, quorum, purpose }: PendingRead, from: Peer, isRebuilding: boolean): boolean {
+    const isWitness = request.witnesses?.some(actor => nodeOfActor(this.#context.actors.nameOf(actor)) === from.name);
+    return isWitness === true || !(isRebuilding || (purpose === 'value' && quorum.need === 1 && quorum.reached));
   }
 
   /** Queries the new owners of slots that have moved, or ends the read with `MOVED` if this node is no longer one. */

@@ -120,18 +120,19 @@ export class TransactionCoordinator {
   }
 
   /**
-   * Sends the quorum read of a large collection to a node that need not fetch its fields. That is the one that writes it
+   * Sends the read of a large collection to a node that need not fetch its fields. That is the one that writes it
    * (`recordDifferingFields`), unless that has been away and is catching up.
    */
   #hasForwardedLargeRead(keyspace: Keyspace, operation: SlotTransaction, sink: OutcomeSink): boolean {
     const { slot, key, readNeed } = operation;
     const { placement, collections, rebuild } = keyspace;
-    if (placement.needOf(readNeed) === 1 || operation.isFromFirstOwner) return false;
+    const { catchUp, firstOwners, forwardElsewhere } = this.#parts;
+    const isBehind = rebuild.isPending(slot) || (operation.witnesses !== undefined && catchUp.isCatchingUp);
+    if ((placement.needOf(readNeed) === 1 && !isBehind) || operation.isFromFirstOwner) return false;
     // A node that is rebuilding cannot tell the size.
     if (!collections.isLarge(slot, key) && !rebuild.isPending(slot)) return false;
     if (this.#context.clusterVersion() < SINCE.largeCollections) return false;
     if (this.hasMoved(keyspace, { ...operation, needsFirstOwner: true }, sink)) return true;
-    const { catchUp, firstOwners, forwardElsewhere } = this.#parts;
     if (!catchUp.isCatchingUp || firstOwners.firstOwnerOf(keyspace, slot) !== this.#context.here) return false;
     if (placement.localReplicasOf(slot).filter(isReady).length <= placement.needOf(readNeed)) return false;
     forwardElsewhere(keyspace, { ...operation, needsFirstOwner: false }, sink, CATCHING_UP);
