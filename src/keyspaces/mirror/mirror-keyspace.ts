@@ -33,6 +33,8 @@ import type { SummaryVector } from './summary-vector.ts';
 /** After an event-loop iteration that is longer than this, a merge's slice grows in proportion, up to the factor. */
 const BUSY_ITERATION_MS = 20;
 const MAX_SLICE_FACTOR = 6;
+/** Fields may come by the million, after one client's command. */
+const MAX_SLICE_FACTOR_OF_FIELDS = 2;
 
 export interface ReplicaJournal {
   /** Buffers the store's changes until `commit`, so that no crash or backup sees only a part of them. */
@@ -241,7 +243,7 @@ export class MirrorKeyspace extends RecordReplica {
     let sliceEnd = workMeter.units + this.#sliceUnits;
     const { prefetcher } = this.store;
     for (let i = 0; i < changes.length; i++) {
-      if (workMeter.units >= sliceEnd) sliceEnd = yield* this.#nextSlice();
+      if (workMeter.units >= sliceEnd) sliceEnd = yield* this.#nextSlice(changes[i]!);
       if (i % MAX_EXPECTED === 0)
         prefetcher.lookAheadOfWrites(changes.slice(i, i + MAX_EXPECTED).map(({ key }) => key));
       const change = changes[i]!;
@@ -270,11 +272,12 @@ export class MirrorKeyspace extends RecordReplica {
    *
    * @returns the `workMeter` reading at which that slice ends.
    */
-  *#nextSlice(): Steps<number> {
+  *#nextSlice(next: Change): Steps<number> {
+    const maxFactor = isFieldKey(next.key) ? MAX_SLICE_FACTOR_OF_FIELDS : MAX_SLICE_FACTOR;
     const { clock } = this.host;
     const sinceMs = clock.monotonicMs();
     yield;
-    const factor = Math.min(MAX_SLICE_FACTOR, Math.max(1, (clock.monotonicMs() - sinceMs) / BUSY_ITERATION_MS));
+    const factor = Math.min(maxFactor, Math.max(1, (clock.monotonicMs() - sinceMs) / BUSY_ITERATION_MS));
     return workMeter.units + factor * this.#sliceUnits;
   }
 
