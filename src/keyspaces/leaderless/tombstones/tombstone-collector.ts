@@ -94,6 +94,7 @@ export class TombstoneCollector {
   }
 
   get #maxBatches(): number {
+    if (this.#scan.isInLargeSlot) return MAX_BATCHES_IN_FLIGHT;
     const extra = maxRoundTripMs(this.#context.peers) / ROUND_TRIP_MS_PER_BATCH;
     return Math.min(MAX_BATCHES_IN_FLIGHT + extra, MAX_REMOTE_BATCHES_IN_FLIGHT);
   }

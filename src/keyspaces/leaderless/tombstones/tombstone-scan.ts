@@ -4,7 +4,7 @@ import type { Keyspace } from '../keyspace/keyspace.ts';
 import { tombstonesFrom } from './tombstones.ts';
 
 /**
- * A slot with more records gets batches of half the size. It may fill all batches in flight, which share a barrier and
+ * A slot with more records gets batches of half the size, and no more of them across regions. It may fill all batches in flight, which share a barrier and
  * are then removed in one event-loop iteration.
  */
 const LARGE_SLOT_RECORDS = 10_000;
@@ -45,6 +45,12 @@ export class TombstoneScan {
     return this.#groupIndex >= this.#groups.length;
   }
 
+  get isInLargeSlot(): boolean {
+    const group = this.#groups[this.#groupIndex];
+    const slot = group?.slots[this.#slotIndex];
+    return slot !== undefined && group!.keyspace.store.accounts.recordsIn(slot) > LARGE_SLOT_RECORDS;
+  }
+
   /** Begins a round from the start. */
   begin(): void {
     this.#groups = this.#keyspaces.filter(({ placement }) => !placement.isSingleNode).flatMap(slotGroupsOf);
@@ -77,7 +83,7 @@ export class TombstoneScan {
         this.#slotIndex = 0;
         if (tombstones !== undefined) return tombstones;
       } else {
-        const most = group.keyspace.store.accounts.recordsIn(slot) > LARGE_SLOT_RECORDS ? Math.ceil(limit / 2) : limit;
+        const most = this.isInLargeSlot ? Math.ceil(limit / 2) : limit;
         left -= this.#scanSlot(group.keyspace, slot, Math.min(left, most));
         if (this.#entries.length >= most) return this.#takeEntries(group);
       }
