@@ -15,13 +15,15 @@ import { Deletions } from './deletion-crdt.ts';
 import { FieldIndex } from './field-index.ts';
 import { isDeletionName, isExpiryName, typeOfName } from './field-names.ts';
 import { type FieldRecords, isLive, type LiveField } from './field-records.ts';
+import { MAX_FIELDS } from './limits.ts';
 import { NamesByTime } from './names-by-time.ts';
 import { orderKeyOf, withWrite } from './write-order.ts';
 
-/** The work of a change in the trees of a collection's index and cache. Mirrors size their merges by it. */
-const TREE_CHANGE_UNITS = (6 * COST.command) / COST.lookup;
-/** With more records, a change costs as much in the packed names as in a tree. */
-const TREE_RECORDS = 128;
+/**
+ * The work of a change in the trees of a collection's index and cache, once they are too large for the CPU's cache. Mirrors
+ * size their merges by it.
+ */
+const ORDERED_CHANGE_UNITS = (4 * COST.command) / COST.lookup;
 
 /** Is notified synchronously when fields change. */
 export interface FieldListener {
@@ -120,7 +122,7 @@ export class FieldIndexer implements FieldObserver {
     if (isExpiryName(name)) this.#expiryChanged(key, stats);
     else if (isDeletionName(name)) this.#deletionChanged(key, stats, name, ref);
     const { isOrdered } = stats;
-    if ((hadValue || hasValue) && stats.records > TREE_RECORDS) workMeter.units += TREE_CHANGE_UNITS;
+    if ((hadValue || hasValue) && stats.records > MAX_FIELDS) workMeter.units += ORDERED_CHANGE_UNITS;
     // The names are stored in the entry, which is created with the first record and removed with the last.
     if (hadValue && (isOrdered || !hasValue))
       index.setName(key, name, false, isOrdered ? orderKeyOf(before!.live!, hash) : undefined);

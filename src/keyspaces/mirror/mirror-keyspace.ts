@@ -35,6 +35,8 @@ const BUSY_ITERATION_MS = 20;
 const MAX_SLICE_FACTOR = 6;
 /** Fields may come by the million, after one client's command. */
 const MAX_SLICE_FACTOR_OF_FIELDS = 2;
+/** What a field adds to a slice, besides its metered work. The first ones of a new process run unoptimized code. */
+const FIELD_UNITS = 30;
 
 export interface ReplicaJournal {
   /** Buffers the store's changes until `commit`, so that no crash or backup sees only a part of them. */
@@ -250,6 +252,7 @@ export class MirrorKeyspace extends RecordReplica {
       const slot = prefetcher.slotOf(change.key);
       const hash = this.store.hashOf(change.key);
       if (!this.#mergeOne(slot, hash, change, restores)) continue;
+      if (isFieldKey(change.key)) sliceEnd -= FIELD_UNITS;
       stored.push(change);
       onStored(change, scanPositionOf(slot, hash));
       this.#freeFlushed(usedBytes);

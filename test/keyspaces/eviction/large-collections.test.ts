@@ -116,7 +116,7 @@ it('no step deletes all fields of a large collection', () => {
   plant(cache.nodes.node('n1').cluster!.databaseOf(EVENTUAL.db)!.policy, 'maxMemoryBytes', { get: () => LIMIT / 4 });
   cache.nodes.advance(1_000);
   expect(cache.sizes()).toEqual([0]);
-  // Deleting a field is over 60 units.
+  // Deleting a field is over 40 units.
   expect(most.units).toBeLessThan(4 * SIZE);
 });
 

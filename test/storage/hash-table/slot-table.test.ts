@@ -211,8 +211,8 @@ test('A range of hashes is found empty without passing the empty cells behind it
   expect(workMeter.units - units).toBeLessThan(1_000);
 });
 
-test('A visit to a range of hashes finds exactly those in it', () => {
-  fc.assert(
+test('A visit to a range of hashes finds exactly those in it', async () => {
+  await fc.assert(
     fc.property(fc.array(aHash, { minLength: 1, maxLength: 200 }), aHash, aHash, (hashes, fromHash, toHash) => {
       const slab = new Slab();
       const index = new KeyIndex(new PackedRecords(slab), slab);
