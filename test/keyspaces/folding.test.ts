@@ -169,7 +169,7 @@ describe.each([0, 2])('A node of database %i that has been cut off', db => {
 });
 
 it('A single node folds at its first update', () => {
-  const nodes = CrdtNodes.onDisks(1);
+  const nodes = CrdtNodes.onDisks({}, 1);
   for (let i = 0; i < 5; i++) {
     for (const db of [0, 1, 2]) update(nodes, db, i);
     restart(nodes, 'n1');

@@ -16,13 +16,14 @@ import { sizeOfSpans, type Write } from './write-order.ts';
 /** The tombstones that a key's deleter writes at a time. */
 const TOMBSTONES_PER_STEP = 500;
 
+/** The tombstones that may accompany the register of a collection with more than `MAX_FIELDS`. They take one step. */
+const MAX_EXACT_TOMBSTONES = 1_000;
+
 /** What writing to a collection needs to know of its replica. */
 export interface WriterHost {
   readonly self: ActorIndex;
   /** Whether all members know deletion registers. */
   hasRegisters(): boolean;
-  /** Whether commands may grow a collection beyond `MAX_FIELDS`. */
-  allowsLarge(): boolean;
   /** Whether this replica has every write of the dot's process in the slot, up to that one. */
   hasWritesUpTo(slot: number, dot: Dot): boolean;
 }
@@ -50,6 +51,11 @@ export class CollectionDeleter {
     this.#host = host;
   }
 
+  /** False while a member runs 0.8.0. */
+  get hasRegisters(): boolean {
+    return this.#host?.hasRegisters() === true;
+  }
+
   /**
    * The changes that delete the fields that this node has. A register covers only writes that have arrived without a gap,
    * so that it removes no field unseen, and no counters. Those get tombstones, unless they are too many for one command.
@@ -66,7 +72,8 @@ export class CollectionDeleter {
     const isObserved = (write: Write): boolean =>
       deleted?.covers(write) || (!write.isIncremented && host.hasWritesUpTo(slotOf(key), write));
     const exact = records.index!.split(key, isObserved);
-    const { before, after } = sizeOfSpans(exact.after) > MAX_FIELDS ? records.index!.split(key, () => true) : exact;
+    const isTooMany = stats.fields > MAX_FIELDS && sizeOfSpans(exact.after) > MAX_EXACT_TOMBSTONES;
+    const { before, after } = isTooMany ? records.index!.split(key, () => true) : exact;
     const tombstones = tombstonesOf(records.inSpans(key, after));
     if (before.length === 0) return tombstones;
     const { actors } = records.store;
@@ -101,6 +108,10 @@ export class CollectionDeleter {
   /** The keys that may have `owedChangesOf`. */
   get owingKeys(): Iterable<Buffer> {
     return this.#owing.keys().map(name => Buffer.from(name, 'latin1'));
+  }
+
+  mayOwe(key: Buffer): boolean {
+    return this.#owing.has(keyName(key));
   }
 
   /** The next changes that this process owes for its deletion of the key. */

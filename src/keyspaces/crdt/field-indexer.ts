@@ -85,7 +85,6 @@ export class FieldIndexer implements FieldObserver {
     if (name.length === 0) this.#mapChanged(key, stats, ref);
     // Otherwise it is a copy, which counts once the map is promoted.
     else if (!stats.isMap) this.#recordChanged(key, stats, name, hash, ref);
-    if (stats.records > MAX_FIELDS) workMeter.units += ORDERED_CHANGE_UNITS;
     if (stats.isOrdered) this.#trackWrites(key, stats, ref);
     this.#before = undefined;
     this.#mapBefore = undefined;
@@ -123,6 +122,7 @@ export class FieldIndexer implements FieldObserver {
     if (isExpiryName(name)) this.#expiryChanged(key, stats);
     else if (isDeletionName(name)) this.#deletionChanged(key, stats, name, ref);
     const { isOrdered } = stats;
+    if ((hadValue || hasValue) && stats.records > MAX_FIELDS) workMeter.units += ORDERED_CHANGE_UNITS;
     // The names are stored in the entry, which is created with the first record and removed with the last.
     if (hadValue && (isOrdered || !hasValue))
       index.setName(key, name, false, isOrdered ? orderKeyOf(before!.live!, hash) : undefined);
@@ -143,11 +143,14 @@ export class FieldIndexer implements FieldObserver {
     index.clearNames(key);
     stats.isOrdered = 1;
     index.put(key, stats);
-    for (const fieldKey of fieldKeys) {
+    const entries = fieldKeys.map(fieldKey => {
       const name = nameIn(fieldKey);
-      const write = records.writeAt(name, records.find(fieldKey));
-      index.setName(key, name, true, orderKeyOf(write, this.#store.hashOf(fieldKey)));
-    }
+      return {
+        name,
+        orderKey: orderKeyOf(records.writeAt(name, records.find(fieldKey)), this.#store.hashOf(fieldKey)),
+      };
+    });
+    index.addOrderedNames(key, entries);
   }
 
   #deletionChanged(key: Buffer, stats: CollectionStats, name: Buffer, ref: RecordRef): void {

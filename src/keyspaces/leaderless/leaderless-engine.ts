@@ -133,6 +133,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       catchUp: this.catchUp,
       firstOwners: this.firstOwners,
       forward: (keyspace, operation, sink) => this.forwarder.forward(keyspace, operation, sink),
+      forwardElsewhere: (...args) => this.forwarder.forwardElsewhere(...args),
     });
     this.forwarder = new Forwarder(this.context, this.coordinator, this.firstOwners);
     this.forwardServer = new ForwardServer(this.context, this.coordinator, this.firstOwners, this.forwarder);
@@ -182,7 +183,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       caughtUpMs: () => this.antiEntropy.caughtUpMs(keyspace),
       catchUp: missedMs => this.antiEntropy.catchUp(keyspace, missedMs),
       isCollectionBlocked: () => this.collector.isBlocked,
-      expire: (slot, keys) => this.coordinator.replicator.evict(keyspace, slot, keys),
+      write: (slot, changes) => this.coordinator.replicator.evict(keyspace, slot, changes),
       flush: upTo => this.flushes.flushUpTo(keyspace, upTo),
     };
   }

@@ -8,9 +8,13 @@ import { CollectionLoads } from '../../../src/keyspaces/crdt/collection-loads.ts
 import { CollectionSnapshot } from '../../../src/keyspaces/crdt/collection-snapshot.ts';
 import { FieldRecords } from '../../../src/keyspaces/crdt/field-records.ts';
 import { MAX_FIELDS } from '../../../src/keyspaces/crdt/limits.ts';
+import { AntiEntropy } from '../../../src/keyspaces/leaderless/anti-entropy/anti-entropy.ts';
 import { RangeComparisons } from '../../../src/keyspaces/leaderless/coordinator/range-comparisons.ts';
+import { ReadCoordinator } from '../../../src/keyspaces/leaderless/coordinator/read-coordinator.ts';
 import { AccessedKey } from '../../../src/keyspaces/transactions/accessed-key.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
+import { PER_SLICE, workMeter } from '../../../src/lib/time-slices.ts';
+import { Node } from '../../../src/node/node.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
 import type { Client } from '../../node/linked-nodes.ts';
@@ -205,6 +209,171 @@ describe('a quorum read of a large sorted set', () => {
     nodes.lost = ({ bytes }) => bytes[0] === MessageType.compareRanges;
     expect(plain(nodes.at(first, 1).call('ZRANGE z 0 0'))).toBe('new');
     expect(nodes.at(second, 1).call('ZCARD z')).toMatch(/^:\d+$/);
+  });
+});
+
+it.each([0, 1, 2])('a large sorted set is read at a quorum while owner %i lacks thousands of increments', position => {
+  const nodes = CrdtNodes.onDisks({ coordinator: 'first' });
+  const owners = ownersOf(nodes, 1, 'z');
+  const [away, other] = [owners[position]!, owners.at(position - 1)!];
+  fill(nodes, 1, other);
+  nodes.advance(15_000);
+  nodes.crash(away);
+  nodes.advance(1_000);
+  const script = "for i = 0, 2999 do redis.call('ZINCRBY', KEYS[1], 100000, 'm' .. i) end";
+  expect(nodes.at(other, 1).call(`EVAL "${script}" 1 z`)).toBe('$-1');
+  const repairs: readonly number[] = [MessageType.syncPage, MessageType.hint];
+  nodes.lost = ({ bytes }) => repairs.includes(bytes[0]!);
+  nodes.start(away);
+  nodes.advance(100);
+  nodes.connect(away);
+  nodes.advance(1_000);
+  const reads = vi.spyOn(ReadCoordinator.prototype, 'read');
+  for (const [i, name] of owners.entries()) {
+    const client = nodes.at(name, 1);
+    expect(client.call(`ZINCRBY z 100000 m${i}`)).toBe(`$6 ${200_000 + i}`);
+    expect(plain(client.call(`ZRANGE z ${i} ${i + 1} REV`))).toBe('m0 m2999');
+  }
+  // It would take one for each field.
+  expect(reads.mock.calls.length).toBeLessThan(100);
+});
+
+describe('a large sorted set whose owner has lost its data', () => {
+  const restart = (nodes: CrdtNodes, name: string): void => {
+    nodes.crash(name);
+    nodes.start(name);
+    nodes.advance(100);
+    nodes.connect(name);
+  };
+
+  it.each([0, 1, 2])('is incremented and read at a quorum on all nodes, without a copy for owner %i', position => {
+    const nodes = defaultNodes(3);
+    const owners = ownersOf(nodes, 1, 'z');
+    fill(nodes, 1);
+    nodes.advance(30_000);
+    nodes.lost = ({ bytes }) => bytes[0] === MessageType.syncPageReply;
+    restart(nodes, owners[position]!);
+    nodes.advance(3_000);
+    // So that the third owner is asked too.
+    const late: Parameters<typeof nodes.lost>[0][] = [];
+    const { lost } = nodes;
+    const comparisons = vi.spyOn(RangeComparisons.prototype, 'find');
+    for (const [i, name] of owners.entries()) {
+      const client = nodes.at(name, 1);
+      for (const [line, reply] of [
+        [`ZINCRBY z ${2 * SIZE} m${i}`, String(2 * SIZE + i)],
+        ['ZRANGE z 0 0 REV', `m${i}`],
+      ] as const) {
+        nodes.lost = envelope =>
+          lost(envelope) ||
+          (envelope.bytes[0] === MessageType.readReply &&
+            envelope.from !== owners[position] &&
+            late.push(envelope) > 0);
+        client.send(line);
+        nodes.advance(120);
+        nodes.lost = lost;
+        for (const { from, to, bytes } of late.splice(0)) nodes.node(to).receive(from, bytes);
+        nodes.advance(120);
+        expect(plain(client.received())).toBe(reply);
+      }
+    }
+    const peers = comparisons.mock.calls.flatMap(([, , compared]) => compared.map(({ name }) => name));
+    expect(peers).not.toContain(owners[position]);
+    expect(nodes.fieldCounts(1, 'z').filter(count => count < 100)).toHaveLength(1);
+  });
+
+  it('is read by a session at R = 1, which compares it only with the owner that has its write', () => {
+    const nodes = defaultNodes(3);
+    const [first, second, third] = ownersOf(nodes, 0, 'z') as [string, string, string];
+    const client = fill(nodes, 0, second);
+    nodes.advance(30_000);
+    const lost: readonly number[] = [MessageType.syncPageReply, MessageType.replicate, MessageType.batchedWrites];
+    nodes.lost = ({ bytes }) => bytes[0] === MessageType.syncPageReply;
+    restart(nodes, third);
+    nodes.advance(3_000);
+    const comparisons = vi.spyOn(RangeComparisons.prototype, 'find');
+    nodes.lost = ({ bytes }) => lost.includes(bytes[0]!);
+    client.call('ZADD z -1 new');
+    const late: Parameters<typeof nodes.lost>[0][] = [];
+    nodes.lost = envelope =>
+      lost.includes(envelope.bytes[0]!) ||
+      (envelope.bytes[0] === MessageType.readReply && envelope.from === first && late.push(envelope) > 0);
+    client.send('ZRANGE z 0 0');
+    nodes.advance(60);
+    nodes.lost = ({ bytes }) => lost.includes(bytes[0]!);
+    for (const { from, to, bytes } of late) nodes.node(to).receive(from, bytes);
+    nodes.advance(100);
+    expect(plain(client.received())).toBe('new');
+    expect(comparisons.mock.calls.flatMap(([, , compared]) => compared.map(({ name }) => name))).toEqual([first]);
+  });
+
+  it('is repaired in pages of little work', () => {
+    const nodes = new CrdtNodes(3);
+    fill(nodes, 0, 'n1', 2 * SIZE);
+    nodes.advance(1_000);
+    const { onPageReply } = AntiEntropy.prototype;
+    let mostUnits = 0;
+    plant(AntiEntropy.prototype, 'onPageReply', {
+      value(this: AntiEntropy, ...args: Parameters<typeof onPageReply>) {
+        const { units } = workMeter;
+        onPageReply.apply(this, args);
+        mostUnits = Math.max(mostUnits, workMeter.units - units);
+      },
+    });
+    restart(nodes, 'n3');
+    nodes.advance(10_000);
+    expect(nodes.fieldCounts(0, 'z')).toEqual([2 * SIZE, 2 * SIZE, 2 * SIZE]);
+    expect(mostUnits).toBeLessThan(2 * PER_SLICE.lookups);
+  });
+});
+
+describe('no tick or message does much work on a large sorted set', () => {
+  /** Tracks the most work that a node does at once. */
+  function meterNodes(): { units: number } {
+    const most = { units: 0 };
+    const metered = <A extends unknown[]>(method: (...args: A) => void) => ({
+      value(this: unknown, ...args: A): void {
+        const { units } = workMeter;
+        method.apply(this, args);
+        most.units = Math.max(most.units, workMeter.units - units);
+      },
+    });
+    plant(Node.prototype, 'tick', metered(Node.prototype.tick));
+    plant(Node.prototype, 'receive', metered(Node.prototype.receive));
+    return most;
+  }
+
+  it.each([
+    [1, 'DEL z'],
+    [2, 'PEXPIRE z 1'],
+  ])('in database %i, from %s to the collection of its last tombstone', (db, line) => {
+    const nodes = defaultNodes(db === 1 ? 3 : 2);
+    const client = fill(nodes, db);
+    nodes.advance(1_000);
+    const most = meterNodes();
+    client.call(line);
+    nodes.advance(90_000);
+    expect(nodes.recordCount(db)).toBe(0);
+    expect(most.units).toBeLessThan(10 * PER_SLICE.lookups);
+  });
+
+  it('while mirrors check their digests beside a tombstone that they cannot collect', () => {
+    const nodes = new CrdtNodes(3);
+    nodes.disconnect('n3');
+    fill(nodes, 2, 'n1', 3 * SIZE).call('ZREM z m0');
+    nodes.advance(2_000);
+    const most = meterNodes();
+    nodes.advance(20_000);
+    expect(most.units).toBeLessThan(SIZE);
+  });
+
+  it('when its DEL meets thousands of counters', () => {
+    const nodes = new CrdtNodes(1);
+    const client = fill(nodes, 2);
+    client.call(`EVAL "for i = 1, 5000 do redis.call('ZINCRBY', KEYS[1], 5, 'm' .. i) end" 1 z`);
+    nodes.advance(100);
+    const { units } = workMeter;
+    expect([client.call('DEL z'), workMeter.units - units < PER_SLICE.lookups]).toEqual([':1', true]);
   });
 });
 

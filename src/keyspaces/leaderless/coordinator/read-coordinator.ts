@@ -16,7 +16,7 @@ import type { Keyspace } from '../keyspace/keyspace.ts';
 import { applyForReader, type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/replication-context.ts';
 import { BatchedReads } from './batched-reads.ts';
 import { FieldComparisons, type OtherFields } from './field-comparisons.ts';
-import { readFields, recordDifferingFields } from './field-reads.ts';
+import { hasSpareReplica, readFields, recordDifferingFields } from './field-reads.ts';
 import type { FirstOwners } from './first-owners.ts';
 import {
   beginQuorum,
@@ -28,6 +28,7 @@ import {
   type ReadContinuation,
   type ReadResult,
 } from './pending-read.ts';
+import { TOO_DIFFERENT } from './range-comparisons.ts';
 import { hasResponded, type ReadDecision, type ReadPurpose } from './read-quorum.ts';
 import { ReadRepair } from './read-repair.ts';
 import { isPreferredReplica, rebuildAdvice } from './replica-selection.ts';
@@ -181,10 +182,16 @@ export class ReadCoordinator {
       }
       applyForReader(this.#context, from, keyspace, slot, key, reply.record);
     }
-    recordDifferingFields(read, { peer: from, summary: reply.fields });
+    recordDifferingFields(read, { peer: from, summary: reply.fields }, this.#isNeeded(read, from, reply.rebuilding));
     const held = reply.status === 'same' ? read.known : reply.record && versionOf(reply.record);
     read.quorum.add(owner, reply.rebuilding ? 'rebuilding' : 'complete', held);
     this.#advance(read, reply.id);
+  }
+
+  /** Whether a response is that of a session's witness, or may count towards R. */
+  #isNeeded({ request, quorum, purpose }: PendingRead, from: Peer, isRebuilding: boolean): boolean {
+    const isWitness = request.witnesses?.some(actor => nodeOfActor(this.#context.actors.nameOf(actor)) === from.name);
+    return isWitness === true || !(isRebuilding || (purpose === 'value' && quorum.need === 1 && quorum.reached));
   }
 
   /** Queries the new owners of slots that have moved, or ends the read with `MOVED` if this node is no longer one. */
@@ -266,7 +273,10 @@ export class ReadCoordinator {
     const { keyspace, key } = read.here;
     const nowMs = clock.monotonicMs();
     const unqueried = read.quorum.owners.filter(
-      owner => !owner.isQueried && (state === 'behind-session' || read.quorum.isEligible(owner)),
+      owner =>
+        !owner.isQueried &&
+        owner.peer !== read.request.avoided &&
+        (state === 'behind-session' || read.quorum.isEligible(owner)),
     );
     let queried = 0;
     while (queried < count && unqueried.length > 0) {
@@ -351,7 +361,10 @@ export class ReadCoordinator {
       if (!isUncertain || keyspace.findCollection(key) !== undefined) return read.done(ofFields);
       this.#readFields({ ...read, request: { ...request, fields: 'all' } }, result);
     };
-    this.comparisons.find(keyspace, key, wanted, otherFields, fieldKeys => {
+    const hasSpare = hasSpareReplica(read);
+    this.comparisons.find(keyspace, key, wanted, otherFields, hasSpare, fieldKeys => {
+      if (fieldKeys === TOO_DIFFERENT && hasSpare)
+        return this.#readAgain({ ...read, request: { ...request, avoided: otherFields[0]!.peer } }, fieldKeys);
       if (typeof fieldKeys === 'string') return this.#readAgain(read, fieldKeys);
       const recordKeys = readsMap ? [fieldMapKeyOf(key), ...fieldKeys] : fieldKeys;
       readFields({ ...read, done }, result, recordKeys, (field, purpose, next) =>
