@@ -135,6 +135,15 @@ const optionalDot: Field<Dot | undefined> = {
   read: (input, records) => list(u8, dot).read(input, records)[0],
 };
 
-/** What a replica tells a peer that opens a round (`SyncMarks`). `merged` is its own last mark of that peer. */
-export const markReport = struct({ mark: dot, merged: optionalDot, floor: stamp, losses: list(u8, loss) });
+/**
+ * What a replica tells a peer that opens a round (`SyncMarks`). `merged` is its own last mark of that peer. `isHeir` says
+ * that it has all that still exists of its node's earlier processes.
+ */
+export const markReport = struct({
+  mark: dot,
+  merged: optionalDot,
+  floor: stamp,
+  losses: list(u8, loss),
+  isHeir: boolean,
+});
 export type MarkReport = ValueOf<typeof markReport>;

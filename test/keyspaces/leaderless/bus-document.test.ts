@@ -243,7 +243,13 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
   latestStampReply: () => layouts.encode(LatestStampReply, { id: 7, stamp: 4096, counts: true }),
   flushed: () => layouts.encode(Flushed, { db: 0, wantsAnswer: true, flush: dot }),
   'sync root': () => {
-    const report = { mark: dot, merged: undefined, floor: 2048, losses: [{ node: 'n2', from: 2048, to: 4096 }] };
+    const report = {
+      mark: dot,
+      merged: undefined,
+      floor: 2048,
+      losses: [{ node: 'n2', from: 2048, to: 4096 }],
+      isHeir: true,
+    };
     return layouts.encode(SyncRoot, { round: 7, db: 0, rebuilding: true, transferring: false, equal: false, report });
   },
   'sync compare': () => {

@@ -393,7 +393,8 @@ export class Forwarder {
       const vector = mayHaveSeen ? joinSlotVectors(keyspace.vectors.of(slot, to), session) : session;
       return this.#context.clusterVersion() >= SINCE.slotVectors ? vector : vector.map(this.#withRunningProcess);
     };
-    const afterStamp = keyspace.hasSessions ? stamps.last : undefined;
+    // On the bus 0 means that there is no session, and a new process has no timestamp yet.
+    const afterStamp = keyspace.hasSessions ? Math.max(1, stamps.last) : undefined;
     const sentAtMs = this.#context.clusterVersion() >= SINCE.forwardedRuns ? Math.floor(clock.wallMs()) : undefined;
     const sent = sentAtMs === undefined ? [{ ...operations[0]!, deadlineMs: undefined }] : operations;
     return forwardMessages.encodeForward({ id, actor, epoch, operations: sent, sentAtMs, afterStamp }, vectorOf);

@@ -47,6 +47,7 @@ export class LeaderlessSession implements SessionState {
   /** By slot, or `EVERY_SLOT`. The latest comes last. */
   readonly #vectors = new Map<number, SlotVector>();
   #isCompacting = false;
+  #acceptedLosses = 0;
   /** Undefined until the session publishes. */
   #journal: SlotJournal | undefined;
 
@@ -116,6 +117,7 @@ export class LeaderlessSession implements SessionState {
 
   /** From now on the session needs only what still exists of these nodes' data, in any slot. */
   #acceptLoss(nodes: readonly string[]): void {
+    this.#acceptedLosses++;
     const isLost = ({ kind, actor }: VectorEntry): boolean =>
       kind !== 'lag' && nodes.includes(nodeOfActor(this.#context.actors.nameOf(actor)));
     for (const { slot, vector } of this.#list()) {
@@ -156,7 +158,10 @@ export class LeaderlessSession implements SessionState {
   /** @param done gets what stands for the vectors as they are now. Commands may change them meanwhile. */
   #compact(maxSlots: number, done: (compacted: readonly VectorOfSlot[]) => void): void {
     const requests = this.#list();
+    const acceptedLosses = this.#acceptedLosses;
     const replaceWith = (compacted: readonly VectorOfSlot[]): void => {
+      // The result would bring back entries that the session has given up since.
+      if (this.#acceptedLosses > acceptedLosses) return done(compacted);
       for (const { slot, vector } of requests) this.#remove(slot, vector);
       for (const { slot, vector } of compacted) this.#join(slot, vector);
       done(compacted);

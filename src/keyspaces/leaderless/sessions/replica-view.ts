@@ -16,7 +16,7 @@ export interface NodeView extends Pick<EngineHost, 'actors' | 'clock' | 'cluster
 }
 
 /** What they read of their `Keyspace`. */
-export interface ReplicaView extends Pick<RecordReplica, 'store' | 'collections'> {
+export interface ReplicaView extends Pick<RecordReplica, 'policy' | 'store' | 'collections'> {
   readonly placement: Placement;
   readonly rebuild: { readonly slotsLeft: number };
   readonly mayHaveUnownedRecords: SlotSet;

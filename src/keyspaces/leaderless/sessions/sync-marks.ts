@@ -23,6 +23,11 @@ export interface MergedRound {
   readonly report: MarkReport | undefined;
 }
 
+interface Mark extends Pick<MarkReport, 'isHeir'> {
+  readonly stamp: Stamp;
+  readonly slots: Uint16Array;
+}
+
 /**
  * What anti-entropy has proved about a replica.
  *
@@ -36,7 +41,7 @@ export class SyncMarks {
   readonly #context: NodeView;
   readonly #keyspace: ReplicaView;
   /** For the latest lists of common slots, which differ during a ring change. The latest process comes last. */
-  readonly #marks = new Map<ActorIndex, readonly { readonly stamp: Stamp; readonly slots: Uint16Array }[]>();
+  readonly #marks = new Map<ActorIndex, readonly Mark[]>();
   /** By the other owners: this node's last mark of each, each one's last report, and the floor of the last round. */
   readonly #owners = new Map<Peer, { mark?: Dot; report?: MarkReport; floor: Stamp }>();
   /** The latest mark that this process has reported, and the lowest that all other owners have. */
@@ -58,9 +63,23 @@ export class SyncMarks {
   }
 
   markOf(actor: ActorIndex, slot: number): Stamp {
-    for (const { stamp, slots } of this.#marks.get(actor) ?? [])
-      if (slot === EVERY_SLOT || slots[bisect(slots.length, i => slots[i]! >= slot)] === slot) return stamp;
-    return NO_STAMP;
+    return this.#find(actor, slot)?.stamp ?? NO_STAMP;
+  }
+
+  #find(actor: ActorIndex, slot: number): Mark | undefined {
+    for (const mark of this.#marks.get(actor) ?? []) {
+      const { slots } = mark;
+      if (slot === EVERY_SLOT || slots[bisect(slots.length, i => slots[i]! >= slot)] === slot) return mark;
+    }
+    return undefined;
+  }
+
+  /**
+   * Whether this process has all that still exists of its node's earlier ones. With `durability: sync` it does not
+   * rebuild after a crash, although its predecessor's last writes may have reached only the disks of other owners.
+   */
+  get isHeir(): boolean {
+    return this.#keyspace.policy.durability !== 'sync' || this.lowestMark > NO_STAMP;
   }
 
   /** The lowest mark of the other owners. */
@@ -76,7 +95,8 @@ export class SyncMarks {
     const node = nodeOfActor(actors.nameOf(actor));
     if (node === here.name) return this.lowestMark > NO_STAMP;
     const successor = processes.actorOf(node);
-    if (successor !== undefined && stamp <= this.markOf(actors.intern(successor), slot)) return true;
+    const mark = successor === undefined ? undefined : this.#find(actors.intern(successor), slot);
+    if (mark?.isHeir && stamp <= mark.stamp) return true;
     // A round that gives a floor follows all handoffs, so after those of this epoch only owners can have more.
     if (kind === 'flush' || slot === EVERY_SLOT || this.#lowestFloor === NO_STAMP) return false;
     return !this.#keyspace.placement.writersOf(slot).some(({ name }) => name === node);
@@ -145,7 +165,8 @@ export class SyncMarks {
     const { self, stamps } = this.#context;
     this.#reported = stamps.last;
     const mark = { actor: self, stamp: this.#reported };
-    return { mark, merged: this.#owners.get(peer)?.mark, floor: this.floor, losses: this.#allLosses() };
+    const { floor, isHeir } = this;
+    return { mark, merged: this.#owners.get(peer)?.mark, floor, losses: this.#allLosses(), isHeir };
   }
 
   received(from: Peer, report: MarkReport): void {
@@ -163,7 +184,7 @@ export class SyncMarks {
       const { actor, stamp } = report.mark;
       const earlier = this.#marks.get(actor)?.filter(mark => mark.slots !== slots) ?? [];
       this.#marks.delete(actor);
-      this.#marks.set(actor, [{ stamp, slots }, ...earlier.slice(0, 2)]);
+      this.#marks.set(actor, [{ stamp, slots, isHeir: report.isHeir }, ...earlier.slice(0, 2)]);
       if (this.#marks.size > this.#owners.size + MAX_ENDED) this.#marks.delete(this.#marks.keys().next().value!);
       owner.mark = report.mark;
       for (const loss of report.losses) this.#addLoss(loss);

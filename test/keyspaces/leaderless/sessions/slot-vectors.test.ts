@@ -1,8 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { stampAt } from '../../../../src/cluster/clocks/hybrid-clock.ts';
+import { LeaderlessSession } from '../../../../src/keyspaces/leaderless/sessions/leaderless-session.ts';
 import { SlotVectors } from '../../../../src/keyspaces/leaderless/sessions/slot-vectors.ts';
 import { SyncMarks } from '../../../../src/keyspaces/leaderless/sessions/sync-marks.ts';
+import { VectorQueries } from '../../../../src/keyspaces/leaderless/sessions/vector-queries.ts';
 import { MessageType } from '../../../../src/keyspaces/wire/message-type.ts';
+import { slotOf } from '../../../../src/protocol/redis/slots.ts';
+import { storedKeyspace } from '../../../../src/sim/checkers/stored-keyspace.ts';
 import { asRelease080, type Envelope } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
 import { plant } from '../../../support/plant.ts';
@@ -44,7 +48,7 @@ function readOfRepairedWrite(): string {
 }
 
 /** The only copy of a write is lost. @returns three reads of its key, and one of another key in its slot. */
-function readsAfterLoss(afterMs: number): readonly string[] {
+function readsAfterLoss(afterMs: number, afterFirstRead = (): void => {}): readonly string[] {
   const nodes = new CrdtNodes();
   nodes.client('n1', 'SET {s}a old', 'SET {s}b 1');
   const token = whileLosing(
@@ -55,7 +59,10 @@ function readsAfterLoss(afterMs: number): readonly string[] {
   restart(nodes, 'n1');
   nodes.advance(afterMs);
   const client = resume(nodes, 'n2', token);
-  return ['a', 'a', 'b'].map(key => plain(client.call(`GET {s}${key}`)));
+  const first = plain(client.call('GET {s}a'));
+  afterFirstRead();
+  nodes.settle();
+  return [first, ...['a', 'b'].map(key => plain(client.call(`GET {s}${key}`)))];
 }
 
 /** A token is issued while n3 is down. Then each process that has seen it ends, and n1 stays down. */
@@ -90,7 +97,70 @@ function readsOnLaggingNode(): readonly string[] {
   return valuesOf(client, keys);
 }
 
+/** With `durability: sync`, n1 crashes before it has stored a write that n2 has got. Then n2 is cut off. */
+function readAfterUnstoredWrite(): string {
+  const nodes = CrdtNodes.onDisks();
+  const key = keyOwnedBy(nodes, ([first]) => first === 'n1');
+  const writer = nodes.client('n1', `SET ${key} old`);
+  nodes.advance(100);
+  nodes.lost = ({ to }) => to === 'n3';
+  writer.send(`SET ${key} new`);
+  nodes.settle();
+  nodes.crash('n1');
+  const reader = nodes.client('n2');
+  expect(plain(reader.call(`GET ${key}`))).toBe('new');
+  const token = tokenOf(reader);
+  nodes.lost = ({ from, to }) => from === 'n2' || to === 'n2';
+  restart(nodes, 'n1');
+  nodes.client('n1', 'SET later 1');
+  nodes.advance(15_000);
+  return plain(resume(nodes, 'n3', token).call(`GET ${key}`));
+}
+
+function ownersOf(nodes: CrdtNodes, key: string): readonly string[] {
+  const { placement } = storedKeyspace(nodes.node('n1'), 0)!;
+  return placement.replicasOf(slotOf(Buffer.from(key))).map(({ name }) => name);
+}
+
+function keyOwnedBy(nodes: CrdtNodes, matches: (owners: readonly string[]) => boolean): string {
+  return keysUpTo(100).find(key => matches(ownersOf(nodes, key)))!;
+}
+
 describe('a session', () => {
+  it('remembers the first read that a new process forwards', () => {
+    const nodes = new CrdtNodes(4);
+    const key = keyOwnedBy(nodes, owners => !owners.includes('n4'));
+    const first = ownersOf(nodes, key)[0]!;
+    const writer = nodes.client(first, `SET ${key} old`);
+    nodes.lost = ({ from, to }) => from === first && to !== 'n4';
+    writer.call(`SET ${key} new`);
+    const reader = nodes.client('n4');
+    expect(plain(reader.call(`GET ${key}`))).toBe('new');
+    nodes.crash(first);
+    expect(plain(reader.call(`GET ${key}`))).toMatch(STALE);
+  });
+
+  it("does not expect a restarted node to have its predecessor's unstored writes", SLOW, () => {
+    expect(readAfterUnstoredWrite()).toMatch(STALE);
+  });
+
+  it('is told of a loss once, also while it is being compacted', () => {
+    const { restore } = LeaderlessSession.prototype;
+    const { poll } = VectorQueries.prototype;
+    let resumePoll = (): void => {};
+    const restoring: typeof restore = function (this: LeaderlessSession, part) {
+      restore.call(this, part);
+      plant(VectorQueries.prototype, 'poll', { value: delayed });
+      this.save(() => {});
+    };
+    const delayed: typeof poll = function (this: VectorQueries, ...args) {
+      resumePoll = () => poll.apply(this, args);
+    };
+    plant(LeaderlessSession.prototype, 'restore', { value: restoring });
+    const replies = readsAfterLoss(0, () => resumePoll());
+    expect(replies).toEqual([expect.stringMatching(LOST), 'old', '1']);
+  });
+
   it('sees a write that its new node has missed before a later one of the slot', () => {
     expect(readAfterGap()).toBe('new');
   });
@@ -287,6 +357,11 @@ describe('a planted bug is detected in these replies', () => {
   it('a repair that advances no entry', () => {
     plant(SlotVectors.prototype, 'repaired', { value: () => {} });
     expect(readOfRepairedWrite()).toBe('old');
+  });
+
+  it('a restarted node that vouches for its predecessor at once', SLOW, () => {
+    plant(SyncMarks.prototype, 'isHeir', { get: () => true });
+    expect(readAfterUnstoredWrite()).toBe('old');
   });
 
   it('a floor that covers a loss', () => {
