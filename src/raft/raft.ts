@@ -223,15 +223,14 @@ export class Raft {
   /**
    * The next work for the host; undefined if there is none. The previous effects must be `done`.
    *
-   * @param isApplying whether the host is still applying earlier entries. If so, no entries to apply or reads are
-   * returned.
+   * @param holdsBack whether to return no entries to apply and no reads, as while the host applies earlier entries.
    */
-  takeEffects(isApplying = false): Effects | undefined {
+  takeEffects(holdsBack = false): Effects | undefined {
     assert(this.#outstanding === undefined, 'Cannot take effects: the last ones are not done');
     this.#flush();
     const snapshotChunks = this.#follower.incomingSnapshot.takeChunks();
     const entries = this.#log.takeUnpersisted();
-    const committed = isApplying ? [] : this.#log.takeCommitted(this.#limits.maxBatchBytes);
+    const committed = holdsBack ? [] : this.#log.takeCommitted(this.#limits.maxBatchBytes);
     this.#proposals.committed(committed);
     const effects: Effects = {
       hardState: this.#takeHardState(),
@@ -240,7 +239,7 @@ export class Raft {
       messages: this.#messages,
       committed,
       decisions: this.#proposals.takeDecisions(),
-      reads: isApplying ? [] : this.#reads.takeReady(this.#log.applied),
+      reads: holdsBack ? [] : this.#reads.takeReady(this.#log.applied),
     };
     if (isEmpty(effects)) return undefined;
     this.#messages = [];

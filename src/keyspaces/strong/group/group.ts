@@ -37,6 +37,7 @@ import {
 import { StateDigests } from '../state-machine/state-digests.ts';
 import type { StateMachine } from '../state-machine/state-machine.ts';
 import { Applier, type ApplierPorts, type ProposalDone } from './applier.ts';
+import { ApplyBatching } from './apply-batching.ts';
 import { EntryGaps } from './entry-gaps.ts';
 import { fitsVersion, GroupVersion, type VersionPorts } from './group-version.ts';
 import { LifeCycle } from './life-cycle.ts';
@@ -87,6 +88,7 @@ export interface GroupPorts extends MemberPorts, ApplierPorts, VersionPorts, Lim
  * This node's member of a strong keyspace's Raft group. It proposes batches, and connects Raft to its parts:
  *
  *     Applier          applies committed entries, in time slices
+ *     ApplyBatching    when a follower lets them wait for more
  *     MemberKeys       the state machine, its disk and its snapshots
  *     MemberSpace      what the disk can take
  *     EntryGaps        work that waits until no entry is being applied
@@ -107,6 +109,7 @@ export class Group extends RaftMember<BatchResult> {
   readonly space: MemberSpace;
   readonly clock: LogClock;
   readonly digests = new StateDigests();
+  readonly batching = new ApplyBatching();
   /** Public, for the parts. */
   declare lastApplied: number;
   /** The last index that was in the log when this process started. */
@@ -297,6 +300,7 @@ export class Group extends RaftMember<BatchResult> {
 
   override receive(message: Message): void {
     if (this.lifeCycle.isSettingAside || !this.space.admits(message, this.raft)) return;
+    this.batching.received(message);
     // A script's grant may be among the entries that the message brings or replaces.
     if (this.applier.waitsForGrant || !this.#isTooEarly(message)) super.receive(message);
   }
@@ -328,6 +332,7 @@ export class Group extends RaftMember<BatchResult> {
     }
     if (this.leads) this.clock.start();
     this.retention.tick();
+    this.batching.tick();
     super.tick();
   }
 
@@ -338,7 +343,7 @@ export class Group extends RaftMember<BatchResult> {
 
   /** Whether this member has a lease to renew, bulk data to wait for, changes to save, or memory or files to free. */
   get needsTicks(): boolean {
-    if (this.retention.spilled?.isEmpty === false || this.keys.isUnsaved) return true;
+    if (this.retention.spilled?.isEmpty === false || this.keys.isUnsaved || this.batching.isCollecting) return true;
     return this.#lease?.isWanted === true || this.hasBulkInFlight || this.keys.hasMemoryToFree;
   }
 
@@ -380,6 +385,11 @@ export class Group extends RaftMember<BatchResult> {
   }
 
   // Entries
+
+  /** Readers under a lease, and the caches of tracking clients, must not wait for a batch. */
+  protected override mayDeferApplying(): boolean {
+    return this.batching.isCollecting && this.machine.effects.watcher === undefined && !this.#lease!.isWanted;
+  }
 
   protected override mayHaveCommitted(): void {
     this.applier.lookForGrant();

@@ -78,6 +78,7 @@ export class Reads {
 
   /** Serves `READONLY` connections with whatever this voter has applied, even without a leader. */
   readStale(requests: readonly Request[], done: BatchDone): void {
+    this.#group.batching.readStale();
     const { isOnlyVoter, lastApplied, lastRestored, canServe } = this.#group;
     // The only voter is never stale, so after a restart it first applies its log.
     if (canServe && this.#hasReadableKeys && lastApplied >= Math.max(1, isOnlyVoter ? lastRestored : 0))
