@@ -15,6 +15,7 @@ const LAST = `m${SIZE - 1}`;
 
 const ELEMENTS = {
   hash: (i: number) => [`m${i}`, 'old', ...(i < SIZE - 2 ? [] : [String(FAR_MS)])],
+  expiringHash: (i: number) => [`m${i}`, 'old', String(FAR_MS)],
   set: (i: number) => [`m${i}`],
   zset: (i: number) => [String(i), `m${i}`],
 } as const;
@@ -22,12 +23,17 @@ const ELEMENTS = {
 interface Scene {
   ask(...request: readonly string[]): Promise<Reply>;
   /**
-   * Restores the key `k` with a TTL, unless it exists.
+   * Restores the key `k`, unless it exists.
    *
    * @param beforeStep gets the number of each script that is about to be sent.
+   * @param expiryAtMs `FAR_MS` by default; null for no TTL.
    * @returns the reason of a failure, or else the report.
    */
-  restore(type: keyof typeof ELEMENTS, beforeStep?: (step: number) => Promise<unknown> | false): Promise<string>;
+  restore(
+    kind: keyof typeof ELEMENTS,
+    beforeStep?: (step: number) => Promise<unknown> | false,
+    expiryAtMs?: number | null,
+  ): Promise<string>;
 }
 
 async function startScene(): Promise<Scene> {
@@ -37,7 +43,8 @@ async function startScene(): Promise<Scene> {
   onTestFinished(() => connection.close());
   return {
     ask: async (...request) => (await connection.send([request], TIMEOUT_MS))[0]!,
-    async restore(type, beforeStep) {
+    async restore(kind, beforeStep, expiryAtMs = FAR_MS) {
+      const type = kind === 'expiringHash' ? 'hash' : kind;
       let step = 0;
       const send = async (requests: readonly Request[]): Promise<readonly Reply[]> => {
         if (requests[0]![0] === 'EVAL') await beforeStep?.(step++);
@@ -45,9 +52,13 @@ async function startScene(): Promise<Scene> {
       };
       const target = await RestoreTarget.over({ send, close: () => {} }, 'the node');
       await target.select(0);
-      const elements = Array.from({ length: SIZE }, (_, i) => ELEMENTS[type](i));
+      const elements = Array.from({ length: SIZE }, (_, i) => ELEMENTS[kind](i));
       const parts = batchesOf(elements, lengthOfArgs).map(batch => collectionPart(type, batch));
-      const failure = await new ValueRestorer(target, true).restore(Buffer.from('k'), { type, parts }, FAR_MS);
+      const failure = await new ValueRestorer(target, true).restore(
+        Buffer.from('k'),
+        { type, parts },
+        expiryAtMs ?? undefined,
+      );
       await target.finish();
       return failure?.reason ?? target.report[0]!.split(': ')[1]!;
     },
@@ -91,5 +102,40 @@ describe('a large collection that is restored only if it is missing', () => {
     const { ask, restore } = await startScene();
     await expect(restore('set', step => step === 3 && Promise.reject(new Error('lost')))).rejects.toThrow('lost');
     expect([await restore('set'), await ask('SCARD', 'k'), await ask('DBSIZE')]).toEqual(['1 keys', SIZE, 1]);
+  });
+
+  it('is reported if it is deleted meanwhile, although all its fields have a TTL', async () => {
+    const { ask, restore } = await startScene();
+    expect(await restore('expiringHash', step => step === 2 && ask('DEL', 'k'))).toMatch(/before they are complete/);
+    expect(await ask('DBSIZE')).toBe(0);
+  });
+
+  it('adds no fields with a TTL to a hash that has replaced it after an interruption', async () => {
+    const { ask, restore } = await startScene();
+    await expect(restore('expiringHash', step => step === 3 && Promise.reject(new Error('lost')))).rejects.toThrow();
+    await ask('DEL', 'k');
+    await ask('HSET', 'k', 'new', '1');
+    expect(await restore('expiringHash')).toBe('0 keys; kept 1 existing');
+    expect([await ask('HLEN', 'k'), await ask('DBSIZE')]).toEqual([1, 1]);
+  });
+
+  it('is completed after it has filled a keyspace that evicts keys with a TTL', async () => {
+    const { ask, restore } = await startScene();
+    await ask('CONFIG', 'SET', 'maxmemory-policy', 'volatile-lru');
+    await ask('CONFIG', 'SET', 'maxmemory', '1mb');
+    await expect(restore('set', undefined, null)).rejects.toThrow('OOM');
+    await ask('CONFIG', 'SET', 'maxmemory', '100mb');
+    expect(await restore('set', undefined, null)).toMatch(/^1 keys/);
+    expect([await ask('SCARD', 'k'), await ask('DBSIZE')]).toEqual([SIZE, 1]);
+  });
+
+  it('is not continued after an hour, also if its mark has no TTL', async () => {
+    const { ask, restore } = await startScene();
+    await ask('CONFIG', 'SET', 'maxmemory-policy', 'volatile-lru');
+    await expect(restore('set', step => step === 3 && Promise.reject(new Error('lost')))).rejects.toThrow('lost');
+    const [mark] = (await ask('KEYS', 'coterie-restore:*')) as [string];
+    await ask('SET', mark, `6000 ${Date.now() - 3_600_000}`);
+    expect(await restore('set')).toMatch(/kept 1 existing/);
+    expect([await ask('SCARD', 'k'), await ask('DBSIZE')]).toEqual([6_000, 1]);
   });
 });

@@ -9,23 +9,28 @@ import { scriptArgumentsOf } from './only-missing.ts';
 import type { RestoreTarget } from './restore-target.ts';
 
 /**
- * `KEYS[2]` marks the collection as unfinished, so that a retry or a later restore continues it. It holds the number of
- * elements so far, as does `ARGV[3]` after the first step. A value with less than half of them counts as a client's: the
- * key has been deleted or evicted, and perhaps created again.
+ * `KEYS[2]` marks the collection as unfinished, so that a retry or a later restore continues it. It holds the size so far,
+ * and the time of that step. A value with less than half of that size counts as a client's: the key has been deleted or
+ * evicted, and perhaps created again. The reply is the size, which fields that have expired do not add to.
  *
- * `ARGV`: the command that counts elements, the mark's TTL, the elements before this step and after it, and the commands.
+ * `ARGV`: the command that counts elements; the time; for how long a mark counts; `keep` if the mark gets no TTL; the
+ * previous step's reply; the elements of all steps so far; the commands.
  */
 const ADD_MISSING = `local size = redis.pcall(ARGV[1], KEYS[1])
-local isFirst = ARGV[3] == ''
-local before = tonumber(isFirst and (redis.call('GET', KEYS[2]) or '') or ARGV[3])
+local isFirst = ARGV[5] == ''
+local mark = isFirst and redis.call('GET', KEYS[2])
+local before = tonumber(ARGV[5])
+if mark then
+  local marked, markedMs = string.match(mark, '(%d+) (%d+)')
+  before = marked and ARGV[2] - markedMs < tonumber(ARGV[3]) and tonumber(marked)
+end
 local isNew = size == 0 and (isFirst or before == 0)
 if not isNew and not (before and type(size) == 'number' and 2 * size >= before) then
-  if before then redis.call('DEL', KEYS[2]) end
+  if mark or before then redis.call('DEL', KEYS[2]) end
   return false
 end
-redis.call('SET', KEYS[2], ARGV[4], 'PX', ARGV[2])
 local added = {}
-local i = 5
+local i = 7
 while i <= #ARGV do
   local name, last = ARGV[i + 1], i + ARGV[i]
   if name == 'HSET' then
@@ -39,7 +44,10 @@ while i <= #ARGV do
   end
   i = last + 1
 end
-return 1`;
+size = math.min(redis.call(ARGV[1], KEYS[1]), tonumber(ARGV[6]))
+redis.call('SET', KEYS[2], size .. ' ' .. ARGV[2], 'PX', ARGV[3])
+if ARGV[4] == 'keep' then redis.call('PERSIST', KEYS[2]) end
+return size`;
 
 export interface MissingCollection {
   readonly key: Uint8Array;
@@ -61,14 +69,17 @@ export async function createInSteps(
   leftoverMs: number,
 ): Promise<'created' | 'exists' | 'replaced'> {
   const mark = Buffer.concat([Buffer.from(`${RESTORE_PREFIX}unfinished:${hashTagOf(slotOf(key))}`), key]);
-  let lasting = 0;
-  for (const [i, { requests, elements, expiring = 0 }] of parts.entries()) {
-    const before = i === 0 ? '' : String(lasting);
-    lasting += elements - expiring;
+  // A `volatile-*` policy would evict a mark with a TTL before it interrupts the restore with `OOM`.
+  const ofMark = [String(leftoverMs), target.keyspace.evicts ? 'keep' : 'expire'];
+  let before = '';
+  let sent = 0;
+  for (const [i, { requests, elements }] of parts.entries()) {
+    sent += elements;
     const commands = [...requests.map(request => request(key)), ...expiry];
-    const args = [count, String(leftoverMs), before, String(lasting), ...scriptArgumentsOf(commands)];
+    const args = [count, String(Date.now()), ...ofMark, before, String(sent), ...scriptArgumentsOf(commands)];
     const reply = await target.request(['EVAL', ADD_MISSING, '2', key, mark, ...args], key);
     if (reply === null) return i === 0 ? 'exists' : 'replaced';
+    before = String(reply);
   }
   await target.add({ requests: [['DEL', mark]], completesKey: true });
   return 'created';
