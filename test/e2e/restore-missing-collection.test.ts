@@ -98,6 +98,17 @@ describe('a large collection that is restored only if it is missing', () => {
     expect([await ask('SMEMBERS', 'k'), await ask('DBSIZE')]).toEqual([['new'], 1]);
   });
 
+  it.each([
+    ['set', 'SADD', (i: number) => [`new${i}`]],
+    ['zset', 'ZADD', (i: number) => ['1', `new${i}`]],
+    ['hash', 'HSET', (i: number) => [`new${i}`, '1']],
+  ] as const)('adds nothing to a %s of the same size that replaces it meanwhile', async (kind, add, element) => {
+    const { ask, restore } = await startScene();
+    const elements = Array.from({ length: 6_000 }, (_, i) => element(i)).flat();
+    const reason = await restore(kind, step => step === 2 && ask('DEL', 'k').then(() => ask(add, 'k', ...elements)));
+    expect(reason).toMatch(/replaced before they are complete/);
+  });
+
   it('is completed by the next restore after an interruption', async () => {
     const { ask, restore } = await startScene();
     await expect(restore('set', step => step === 3 && Promise.reject(new Error('lost')))).rejects.toThrow('lost');
