@@ -7,7 +7,8 @@ it('A mirror node that was frozen deletes a hash that it has missed', SLOW, asyn
   const cluster = await TestCluster.start(3, SMALL_NODE);
   onTestFinished(() => cluster.stop());
   const [writer, frozen] = [cluster.client(0, 2), cluster.client(2, 2)];
-  await frozen.ping();
+  // A new node takes no write until its clock has been compared with another's.
+  await until('n3 takes writes', async () => (await frozen.set('ready', 1)) === 'OK');
   cluster.nodes[2]!.signal('SIGSTOP');
   await writer.hset('session', 'user', 'ada');
   await until('n3 is dead', async () => (await nodesSeenBy(writer)).get('n3')!.get('status') === 'dead');
