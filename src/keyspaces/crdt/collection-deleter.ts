@@ -13,11 +13,8 @@ import { observedDeletion } from './observed-fields.ts';
 import { deletionOf, type RecordChange, writeOf } from './record-changes.ts';
 import { sizeOfSpans, type Write } from './write-order.ts';
 
-/** The tombstones that a key's deleter writes at a time. */
+/** The tombstones that a key's deleter writes at a time, also with the register of more than `MAX_FIELDS` fields. */
 const TOMBSTONES_PER_STEP = 500;
-
-/** The tombstones that may accompany the register of a collection with more than `MAX_FIELDS`. They take one step. */
-const MAX_EXACT_TOMBSTONES = 1_000;
 
 /** What writing to a collection needs to know of its replica. */
 export interface WriterHost {
@@ -72,7 +69,7 @@ export class CollectionDeleter {
     const isObserved = (write: Write): boolean =>
       deleted?.covers(write) || (!write.isIncremented && host.hasWritesUpTo(slotOf(key), write));
     const exact = records.index!.split(key, isObserved);
-    const isTooMany = stats.fields > MAX_FIELDS && sizeOfSpans(exact.after) > MAX_EXACT_TOMBSTONES;
+    const isTooMany = stats.fields > MAX_FIELDS && sizeOfSpans(exact.after) > TOMBSTONES_PER_STEP;
     const { before, after } = isTooMany ? records.index!.split(key, () => true) : exact;
     const tombstones = tombstonesOf(records.inSpans(key, after));
     if (before.length === 0) return tombstones;

@@ -25,6 +25,12 @@ const UNITS_PER_TICK = 2 * PER_SLICE.lookups;
  */
 export type Sweep = (key: Buffer, work: 'owed' | 'due') => 'begun' | 'skipped' | 'busy';
 
+/**
+ * Time between the deletion of a large collection and its next tombstones. A replica would otherwise read them together
+ * with the command's own, while the code that merges them is still cold.
+ */
+const OWED_AFTER_MS = 200;
+
 /** Time between an expiry and the first attempt to sweep the key, and between two attempts. */
 export const SWEEP_AFTER_MS = 3_000;
 
@@ -56,7 +62,8 @@ export class ExpiredCollections {
     collections.compact();
     let budget = RECORDS_PER_TICK;
     for (const key of collections.deleter.owingKeys)
-      if (budget > 0 && this.#sweep(key, 'owed') === 'begun') budget -= FIELDS_PER_SWEEP;
+      if (budget > 0 && !this.#isJustDeleted(key, nowMs) && this.#sweep(key, 'owed') === 'begun')
+        budget -= FIELDS_PER_SWEEP;
     if (index === undefined || nowMs === undefined) return;
     const lastUnits = workMeter.units + UNITS_PER_TICK;
     for (const key of index.findDue(nowMs, ENTRIES_PER_TICK)) {
@@ -72,6 +79,12 @@ export class ExpiredCollections {
         budget = 0;
       }
     }
+  }
+
+  #isJustDeleted(key: Buffer, nowMs: number | undefined): boolean {
+    const { collections } = this.#keyspace;
+    const stamp = collections.isLarge(slotOf(key), key) ? collections.records.deletionsOf(key)?.newestStamp : undefined;
+    return stamp !== undefined && nowMs !== undefined && Math.abs(nowMs - wallMsOf(stamp)) < OWED_AFTER_MS;
   }
 
   /** Publishes once for each hash that these fields were dropped from, unless they had expired with their key. */
