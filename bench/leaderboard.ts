@@ -169,7 +169,8 @@ class Run {
 
   async #rankOnAll(...setup: readonly string[][]): Promise<void> {
     const commands = [...(this.#db === QUORUM_DB ? setup : []), ['ZREVRANK', KEY, memberOf(0)]];
-    for (const node of this.#cluster.servers.keys()) await this.#send(node, commands);
+    // A node that waited for its turn would become idle, and run a full garbage collection.
+    await Promise.all(this.#cluster.servers.map((_, node) => this.#send(node, commands)));
   }
 
   /** The median CPU time of all nodes per command, in µs, with a client on each node. The first round warms up. */

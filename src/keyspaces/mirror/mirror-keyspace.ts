@@ -35,8 +35,10 @@ const BUSY_ITERATION_MS = 20;
 const MAX_SLICE_FACTOR = 6;
 /** Fields may come by the million, after one client's command. */
 const MAX_SLICE_FACTOR_OF_FIELDS = 2;
-/** What a field adds to a slice, besides its metered work. The first ones of a new process run unoptimized code. */
+/** What a field adds to a slice, besides its metered work. */
 const FIELD_UNITS = 30;
+/** Fields also end a slice by the clock: the first ones of a process run unoptimized code, ten times as slowly. */
+const MAX_SLICE_MS_OF_FIELDS = 15;
 
 export interface ReplicaJournal {
   /** Buffers the store's changes until `commit`, so that no crash or backup sees only a part of them. */
@@ -243,16 +245,22 @@ export class MirrorKeyspace extends RecordReplica {
     this.#adoptFlush(senders.flushedUpTo);
     const stored: Change[] = [];
     let sliceEnd = workMeter.units + this.#sliceUnits;
+    const { clock } = this.host;
+    let sliceStartMs = clock.monotonicMs();
     const { prefetcher } = this.store;
     for (let i = 0; i < changes.length; i++) {
-      if (workMeter.units >= sliceEnd) sliceEnd = yield* this.#nextSlice(changes[i]!);
+      if (workMeter.units >= sliceEnd) {
+        sliceEnd = yield* this.#nextSlice(changes[i]!);
+        sliceStartMs = clock.monotonicMs();
+      }
       if (i % MAX_EXPECTED === 0)
         prefetcher.lookAheadOfWrites(changes.slice(i, i + MAX_EXPECTED).map(({ key }) => key));
       const change = changes[i]!;
       const slot = prefetcher.slotOf(change.key);
       const hash = this.store.hashOf(change.key);
       if (!this.#mergeOne(slot, hash, change, restores)) continue;
-      if (isFieldKey(change.key)) sliceEnd -= FIELD_UNITS;
+      if (isFieldKey(change.key))
+        sliceEnd = clock.monotonicMs() - sliceStartMs > MAX_SLICE_MS_OF_FIELDS ? 0 : sliceEnd - FIELD_UNITS;
       stored.push(change);
       onStored(change, scanPositionOf(slot, hash));
       this.#freeFlushed(usedBytes);

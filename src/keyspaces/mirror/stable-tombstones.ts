@@ -17,7 +17,7 @@ const URGENT_RECORDS_PER_TICK = 8 * PER_TASK.lookups;
 const RECORDS_PER_NEW_TOMBSTONE = 4;
 const MAX_RECORDS_PER_TICK = 32 * PER_TASK.lookups;
 /** Removing a field also updates its collection's stats, and takes longer. No node deletes this many in a tick. */
-const MAX_FIELDS_PER_TICK = 2 * PER_SLICE.records;
+const MAX_FIELDS_PER_TICK = PER_SLICE.records;
 
 /**
  * Garbage-collects tombstones that all members have. A record from before the deletion is still ignored afterwards,
