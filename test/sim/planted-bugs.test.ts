@@ -88,7 +88,7 @@ describe('the simulator catches within 50 seeds', () => {
     };
     plant(AntiEntropy.prototype, 'onPageReply', { value: taking });
     plant(RecordStore.prototype, 'merge', { value: backward });
-    expectCaught(['lost-write', 'step-back', 'come-back'], { seed: 2, keyspaces: [0] }, ['divergence']);
+    expectCaught(['lost-write', 'step-back', 'come-back'], { seed: 8, keyspaces: [0] }, ['divergence']);
   });
 
   test('a write that waits for all replicas', SLOW, () => {

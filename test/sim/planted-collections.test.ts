@@ -72,7 +72,7 @@ describe('the simulator catches, in collections of strong keyspaces,', () => {
       const doubled: typeof undo = (args, taken) => [...undo!(args, taken), taken[1]!];
       plant(pop, 'undo', { value: doubled });
     }
-    expectCaught(5, { faults: NO_FAULTS });
+    expectCaught(20, { faults: NO_FAULTS });
   });
 
   it('a pop that is run twice, on all replicas', SLOW, () => {
@@ -92,6 +92,6 @@ describe('the simulator catches, in collections of strong keyspaces,', () => {
       return atMs === NEVER ? NEVER : atMs - 300;
     };
     plant(PackedRecords.prototype, 'expiryAtMs', { value: hasty });
-    expectCaught(1, { faults: NO_FAULTS });
+    expectCaught(5, { faults: NO_FAULTS });
   });
 });

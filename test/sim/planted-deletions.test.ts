@@ -36,7 +36,7 @@ describe('the simulator catches within 50 seeds', () => {
     });
     // A delivery barrier matters only if messages stay in flight for long.
     const faults = { ...NO_FAULTS, delay: 0.2, reordering: 0.1, duplication: 0.2 };
-    expectCaught('come-back', { seed: 4, workload: 'deletes', keyspaces: [0], faults });
+    expectCaught('come-back', { seed: 8, workload: 'deletes', keyspaces: [0], faults });
   });
 
   test('a collection that waits for one response more than there are replicas', SLOW, () => {

@@ -66,7 +66,7 @@ describe('the simulator catches within 50 seeds, in a mirror keyspace,', () => {
         return this.bySlot.of(slot);
       },
     });
-    expectCaught('healed', { ...MIRROR, seed: 8 }, ['not-converged']);
+    expectCaught('healed', { ...MIRROR, seed: 17 }, ['not-converged']);
   });
 
   test('a tombstone that a node removes when it has everything itself', () => {

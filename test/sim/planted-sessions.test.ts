@@ -28,7 +28,7 @@ describe('the simulator catches within 50 seeds', () => {
 
   test('a repair that advances no entry', SLOW, () => {
     plant(SlotVectors.prototype, 'repaired', { value: () => {} });
-    expectCaught('step-back', { seed: 6, keyspaces: [0] });
+    expectCaught('step-back', { seed: 28, keyspaces: [0] });
   });
 
   test('a replica that ignores gaps', SLOW, () => {

@@ -81,7 +81,7 @@ test.each(seedRange(50, 1))('a strong keyspace is linearizable while its stores 
 test('a rewrite that leaves out the records is caught', () => {
   raiseFalseAlarms();
   plant(RecordStore.prototype, 'rewrite', { value: () => [] });
-  expectSomeSeed(2, seed => strongRun(seed).verdict !== 'linearizable');
+  expectSomeSeed(1, seed => strongRun(seed).verdict !== 'linearizable');
 });
 
 test.each(seedRange(50, 1))('other keyspaces keep every guarantee while their stores are rewritten: seed %i', seed => {

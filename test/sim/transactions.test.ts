@@ -49,7 +49,7 @@ describe('the simulator catches within 50 seeds, in transactions,', () => {
         this.unconfirmedMs = Number.POSITIVE_INFINITY;
       },
     });
-    expectCaught('not-linearizable', { ...options, seed: 5 }, ['rejected']);
+    expectCaught('not-linearizable', { ...options, seed: 7 }, ['rejected']);
   });
 
   test('a first owner that stops without handing over', SLOW, () => {

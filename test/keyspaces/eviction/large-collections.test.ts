@@ -41,7 +41,8 @@ class Cache {
   run(count: number, lineOf: (i: number) => string): readonly string[] {
     const replies = new Set<string>();
     for (let i = 0; i < count; i++) {
-      replies.add(this.client.call(lineOf(i)));
+      // `call` gives up after 10 s. In a mirror, a command may have to wait longer for tombstones before it begins.
+      replies.add(this.client.call(lineOf(i)) || this.client.call(lineOf(i)));
       this.nodes.advance(20);
       for (const node of this.nodes.nodes.values())
         this.peakBytes = Math.max(this.peakBytes, node.server.keyspaces()[0]!.usedBytes);

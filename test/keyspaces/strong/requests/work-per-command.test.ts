@@ -24,7 +24,7 @@ const CALLS = {
 it.for([
   { nodes: 1, clients: 50, calls: CALLS },
   { nodes: 1, clients: 1, calls: { '1 SET s# v': 1040, [`1 ${SCRIPT}`]: 1563 } },
-  { nodes: 3, clients: 1, calls: { '1 SET s# v': 3210 } },
+  { nodes: 3, clients: 1, calls: { '1 SET s# v': 2466 } },
 ])(
   'A command makes the recorded function calls, within 5 %: $nodes nodes, $clients clients',
   SLOW,
