@@ -11,12 +11,14 @@ import { MAX_FIELDS } from '../../../src/keyspaces/crdt/limits.ts';
 import { AntiEntropy } from '../../../src/keyspaces/leaderless/anti-entropy/anti-entropy.ts';
 import { RangeComparisons } from '../../../src/keyspaces/leaderless/coordinator/range-comparisons.ts';
 import { ReadCoordinator } from '../../../src/keyspaces/leaderless/coordinator/read-coordinator.ts';
+import { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
 import { AccessedKey } from '../../../src/keyspaces/transactions/accessed-key.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { PER_SLICE, workMeter } from '../../../src/lib/time-slices.ts';
 import { Node } from '../../../src/node/node.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
+import { RecordStore } from '../../../src/storage/record-store.ts';
 import type { Client } from '../../node/linked-nodes.ts';
 import { plant } from '../../support/plant.ts';
 import { EVENTUAL } from '../leaderless/test-network.ts';
@@ -365,6 +367,42 @@ describe('no tick or message does much work on a large sorted set', () => {
     const most = meterNodes();
     nodes.advance(20_000);
     expect(most.units).toBeLessThan(SIZE);
+  });
+
+  it('right after its DEL, whose further tombstones begin a moment later', () => {
+    const nodes = defaultNodes(2);
+    const client = fill(nodes, 0);
+    nodes.advance(1_000);
+    client.call('DEL z');
+    nodes.advance(100);
+    expect(nodes.fieldCounts(0, 'z')).toEqual([SIZE, SIZE]);
+    nodes.advance(2_000);
+    expect(nodes.fieldCounts(0, 'z')).toEqual([0, 0]);
+  });
+
+  it('while a mirror merges fields more slowly than their work suggests', () => {
+    const nodes = new CrdtNodes(2);
+    const { mergeDelta } = MirrorKeyspace.prototype;
+    const slicesMs: number[] = [];
+    const slow: typeof mergeDelta = function* (this: MirrorKeyspace, ...args) {
+      const steps = mergeDelta.apply(this, args);
+      for (let isDone = false; !isDone; yield) {
+        const sinceMs = nodes.nowMs;
+        isDone = steps.next().done === true;
+        slicesMs.push(nodes.nowMs - sinceMs);
+      }
+    };
+    nodes.client('n1', 'SELECT 2').send(`SADD z ${Array.from({ length: 200 }, (_, i) => i).join(' ')}`);
+    const { merge } = RecordStore.prototype;
+    const taking1Ms: typeof merge = function (this: RecordStore, ...args) {
+      nodes.nowMs++;
+      return merge.apply(this, args);
+    };
+    plant(MirrorKeyspace.prototype, 'mergeDelta', { value: slow });
+    plant(RecordStore.prototype, 'merge', { value: taking1Ms });
+    nodes.advance(2_000);
+    expect(nodes.fieldCounts(2, 'z')).toEqual([200, 200]);
+    expect(Math.max(...slicesMs)).toBe(16);
   });
 
   it('when its DEL meets thousands of counters', () => {
