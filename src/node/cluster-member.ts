@@ -192,6 +192,12 @@ export class ClusterMember {
     return this.links.linked(name)?.version;
   }
 
+  /** Whether SWIM has not given up on exactly this process. A busy one is often suspected for a moment. */
+  mayBeRunning({ name, actor }: PeerIdentity): boolean {
+    const member = this.memberOf(name);
+    return (member?.status === 'alive' || member?.status === 'suspect') && member.actor === actor;
+  }
+
   /** Whether SWIM considers exactly this process alive. */
   isAlive({ name, actor }: PeerIdentity): boolean {
     const member = this.memberOf(name);

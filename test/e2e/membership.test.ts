@@ -59,6 +59,19 @@ describe('A second node under the name of a running one', () => {
     },
   );
 
+  it('does not take the place of a first one that is only suspected', SLOW, async () => {
+    const [n1, n2, n3] = cluster.nodes as [TestNode, TestNode, TestNode];
+    const newcomer = await second('n2', cluster);
+    await until('it is rejected', () => newcomer.output.includes(LOGGED));
+    const loggedBefore = new Map([n1, n3].map(node => [node, node.output.length]));
+    const logs = (): string => Array.from(loggedBefore, ([node, from]) => node.output.slice(from)).join();
+    n2.signal('SIGSTOP');
+    await until('it has replaced the first', () => logs().includes('node has restarted'));
+    const logged = logs();
+    await n2.end('SIGKILL');
+    expect(logged).toContain('"node":"n2","status":"dead"');
+  });
+
   it('that stays up exits with 1 and a reason, and the first keeps running', SLOW, async () => {
     const newcomer = await second('n2', cluster);
     await until('it exits', () => newcomer.exitCode !== null);

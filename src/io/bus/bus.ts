@@ -79,7 +79,7 @@ export interface BusEvents {
    * what to do.
    */
   expectedElsewhere?(reason: string): void;
-  /** Whether this actor is known to be alive. Called when another actor connects under the same name. */
+  /** Whether this actor is alive, or only suspected. Called when another actor connects under the same name. */
   isAlive?(peer: PeerIdentity): boolean;
   /** The bus became congested or recovered: see `BusLimits.highWaterBytes`. */
   pressure?(on: boolean): void;
