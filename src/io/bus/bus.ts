@@ -80,7 +80,7 @@ export interface BusEvents {
    */
   expectedElsewhere?(reason: string): void;
   /** Whether this actor is alive, or only suspected. Called when another actor connects under the same name. */
-  isAlive?(peer: PeerIdentity): boolean;
+  mayBeRunning?(peer: PeerIdentity): boolean;
   /** The bus became congested or recovered: see `BusLimits.highWaterBytes`. */
   pressure?(on: boolean): void;
 }
@@ -333,7 +333,7 @@ export class Bus implements Outbox {
    */
   #nameTakenReason({ name, actor }: PeerIdentity): string | undefined {
     const first = this.#agreements.get(name)?.peer;
-    if (first === undefined || first.actor === actor || this.#events.isAlive?.(first) !== true) return undefined;
+    if (first === undefined || first.actor === actor || this.#events.mayBeRunning?.(first) !== true) return undefined;
     return nameTaken(first);
   }
 

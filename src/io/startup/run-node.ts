@@ -382,7 +382,7 @@ export class RunningNode {
       heard: peer => this.#node.heard(peer),
       message: (from, message) => this.#node.receive(from, message),
       refused: (_, reason) => this.#claim.refused(reason, SYSTEM_CLOCK.monotonicMs()),
-      isAlive: peer => this.#node.member.mayBeRunning(peer),
+      mayBeRunning: peer => this.#node.member.mayBeRunning(peer),
       isMember: name => this.#node.cluster?.peers.some(peer => peer.name === name) === true,
       // The bus ticks before the node exists.
       clusterVersion: () => (this.#node as Node | undefined)?.cluster?.version,

@@ -99,7 +99,7 @@ describe('two buses', () => {
   });
 
   test('refuse a second process with the name of a live peer, and accept it under another name', async () => {
-    const a = await startBus({ name: 'a', isAlive: ({ actor }) => actor === 'b.01' });
+    const a = await startBus({ name: 'a', mayBeRunning: ({ actor }) => actor === 'b.01' });
     const first = await startBus({ name: 'b', start: '01' });
     await join(a, first);
     const second = await startBus({ name: 'b', start: '02' });

@@ -26,7 +26,7 @@ export interface TestBusOptions extends Partial<Omit<BusOptions, 'identity' | 'l
   readonly clusterId?: string;
   readonly port?: number;
   readonly onMessage?: BusEvents['message'];
-  readonly isAlive?: BusEvents['isAlive'];
+  readonly mayBeRunning?: BusEvents['mayBeRunning'];
   readonly isMember?: BusEvents['isMember'];
   readonly clusterVersion?: BusEvents['clusterVersion'];
   /** The announced address, if it differs from the real one. */
@@ -45,7 +45,7 @@ export async function startBus(options: TestBusOptions): Promise<TestBus> {
     clusterId = 'c1',
     port = 0,
     onMessage,
-    isAlive = () => false,
+    mayBeRunning = () => false,
     isMember = () => false,
     clusterVersion = () => undefined,
     announced,
@@ -75,7 +75,7 @@ export async function startBus(options: TestBusOptions): Promise<TestBus> {
       refused: (_address, reason) => reports.push(`refused ${reason}`),
       pressure: on => reports.push(`pressure ${on}`),
       message: onMessage ?? ((from, message) => messages.push({ from, message })),
-      isAlive,
+      mayBeRunning,
       isMember,
       clusterVersion,
     },
