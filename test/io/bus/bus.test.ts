@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { afterEach, describe, expect, test } from 'vitest';
+import { setImmediate as nextIteration } from 'node:timers/promises';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import {
   closeAll,
   expectTalk,
@@ -47,6 +48,26 @@ describe('two buses', () => {
     expect(small.map(({ message }) => Number.parseInt(text(message), 10))).toEqual([...Array(3_000).keys()]);
     const received = b.messages.filter(isLong);
     expect(received.map(({ message }, i) => message.subarray(4).equals(long[i]!))).toEqual([true, true, true]);
+  });
+
+  test('read a backlog of expensive messages over many iterations of the event loop, in order', async () => {
+    const [COUNT, BYTES, COST_MS] = [2_000, 8_192, 1];
+    const numbers: number[] = [];
+    const realNow = performance.now.bind(performance);
+    vi.spyOn(performance, 'now').mockImplementation(() => realNow() + COST_MS * numbers.length);
+    const onMessage = (_from: string, message: Buffer): void => void numbers.push(message.readUInt16BE());
+    const [a, b] = [await startBus({ name: 'a' }), await startBus({ name: 'b', onMessage })];
+    await join(a, b);
+    for (let i = 0; i < COUNT; i++) a.bus.send('b', Buffer.from([i >> 8, i & 0xff]), Buffer.alloc(BYTES));
+    let mostAtOnce = 0;
+    while (numbers.length < COUNT) {
+      const before = numbers.length;
+      await nextIteration();
+      mostAtOnce = Math.max(mostAtOnce, numbers.length - before);
+    }
+    expect(numbers).toEqual([...Array(COUNT).keys()]);
+    // A read has eight of them. Those that the stream had buffered are delivered in the same iteration.
+    expect(mostAtOnce).toBeLessThanOrEqual(40);
   });
 
   test('let small messages overtake a large one, but not one of sendOrdered', async () => {
