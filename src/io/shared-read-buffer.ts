@@ -1,14 +1,17 @@
 import { Socket, type SocketConstructorOpts } from 'node:net';
 import { Readable } from 'node:stream';
-import { bufferView } from '../lib/own-bytes.ts';
+import { ByteArena } from '../lib/byte-arena.ts';
 
 /** The size of one read in Node.js. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(65_536);
-/** Small chunks share blocks of this size. An idle client keeps the block of its last command in memory. */
-const BLOCK_BYTES = 8192;
+/** Chunks share blocks of this size. */
+const BLOCK_BYTES = 65_536;
+/** A blocked client keeps the block of its command in memory. Such a command is short, and gets a smaller block. */
+const SHORT_BLOCK_BYTES = 8_192;
+const MAX_SHORT_BYTES = 512;
 
-let block = new ArrayBuffer(BLOCK_BYTES);
-let blockEnd = 0;
+const chunks = new ByteArena();
+const shortChunks = new ByteArena();
 
 /** Undocumented internals of a Node.js socket. */
 interface Internals {
@@ -75,16 +78,8 @@ class BufferingSocket extends Socket {
 }
 
 function copyOfRead(bytes: number): Buffer {
-  const chunk = bytes > BLOCK_BYTES / 2 ? Buffer.allocUnsafeSlow(bytes) : partOfBlock(bytes);
+  const chunk =
+    bytes <= MAX_SHORT_BYTES ? shortChunks.allocate(bytes, SHORT_BLOCK_BYTES) : chunks.allocate(bytes, BLOCK_BYTES);
   READ_BUFFER.copy(chunk, 0, 0, bytes);
   return chunk;
-}
-
-function partOfBlock(bytes: number): Buffer {
-  if (blockEnd + bytes > BLOCK_BYTES) {
-    block = Buffer.allocUnsafeSlow(BLOCK_BYTES).buffer;
-    blockEnd = 0;
-  }
-  blockEnd += bytes;
-  return bufferView(block, blockEnd - bytes, bytes);
 }

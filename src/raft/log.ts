@@ -1,8 +1,11 @@
 import { AssertionError, assert } from '../lib/assert.ts';
+import { ByteArena } from '../lib/byte-arena.ts';
 import { adopt } from '../lib/own-bytes.ts';
 import { ConfigurationHistory } from './configuration-history.ts';
 import { type Entry, type EntryBody, entriesWithin, entryBytes, type Position } from './entry.ts';
 import type { SnapshotMeta } from './snapshot.ts';
+
+const MAX_BLOCK_BYTES = 64 << 10;
 
 /**
  * One member's log in memory: all entries after the newest snapshot, and some retained entries before it.
@@ -24,6 +27,7 @@ export class Log {
   #entries: Entry[];
   #snapshot: SnapshotMeta;
   #bytes = 0;
+  readonly #arena = new ByteArena();
   /** The size in bytes right after the last compaction. */
   #compactedBytes = 0;
   #commit: number;
@@ -311,11 +315,20 @@ export class Log {
     if (index !== this.last + 1) throw new AssertionError(`Cannot append ${index}: the log ends at ${this.last}`);
     const entry: Entry =
       body.kind === 'command'
-        ? { index, term, kind: 'command', proposal: body.proposal, data: adopt(body.data) }
+        ? { index, term, kind: 'command', proposal: body.proposal, data: this.#adopt(body.data) }
         : { ...body, index, term };
     this.#entries.push(entry);
     this.#bytes += entryBytes(entry);
     this.configurations.append(entry);
+  }
+
+  /** Entries leave in the order of their arrival, so short ones share blocks. These grow with the log. */
+  #adopt(data: Uint8Array): Buffer {
+    const blockBytes = Math.min(this.#bytes >>> 2, MAX_BLOCK_BYTES);
+    if (data.length > blockBytes / 4) return adopt(data);
+    const copy = this.#arena.allocate(data.length, blockBytes);
+    copy.set(data);
+    return copy;
   }
 
   #truncateFrom(index: number): void {
