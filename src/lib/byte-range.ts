@@ -6,7 +6,7 @@ export interface ByteRange {
 }
 
 /** Up to these lengths a loop is faster than a native copy of a whole buffer, and of a part. */
-const SHORT_WHOLE = 16;
+const SHORT_WHOLE = 24;
 const SHORT_PART = 48;
 
 export function rangeOf(bytes: Buffer): ByteRange {

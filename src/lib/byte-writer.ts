@@ -124,7 +124,7 @@ export class ByteWriter {
   rawLatin1(text: string): void {
     const { length } = text;
     this.#reserve(length);
-    if (length > LOOP_PART_BYTES) this.#bytes.write(text, this.#length, 'latin1');
+    if (length > LOOP_TEXT_LENGTH) this.#bytes.write(text, this.#length, 'latin1');
     else for (let i = 0; i < length; i++) this.#bytes[this.#length + i] = text.charCodeAt(i);
     this.#length += length;
   }
@@ -137,6 +137,10 @@ export class ByteWriter {
 
   /** Writes a 16-bit length, then the text in UTF-8. */
   text(text: string): void {
+    if (text.length <= LOOP_TEXT_LENGTH && isAscii(text)) {
+      this.u16(text.length);
+      return this.rawLatin1(text);
+    }
     const length = Buffer.byteLength(text);
     this.u16(length);
     this.#reserve(length);
@@ -166,8 +170,10 @@ export class ByteWriter {
 }
 
 /** Up to these sizes a loop is faster than `TypedArray.set`, which needs a view for a part of the source. */
-const LOOP_WHOLE_BYTES = 12;
+const LOOP_WHOLE_BYTES = 24;
 const LOOP_PART_BYTES = 32;
+/** Up to this length a loop is faster than `Buffer.write`. */
+const LOOP_TEXT_LENGTH = 48;
 
 /** A smaller buffer may be a part of Node's pool. */
 const MIN_FREED_BYTES = 1 << 20;
@@ -177,3 +183,9 @@ const MAX_IDLE_BYTES = 4 << 20;
 
 /** Views of this length or more are not cached. */
 const MAX_VIEWED_BYTES = 256;
+
+function isAscii(text: string): boolean {
+  let bits = 0;
+  for (let i = 0; i < text.length; i++) bits |= text.charCodeAt(i);
+  return bits < 0x80;
+}

@@ -50,6 +50,22 @@ describe('ByteReader and ByteWriter', () => {
     );
   });
 
+  it('read a text as a name, whichever names came before', async () => {
+    // Short names of few characters collide. The UTF-8 of the last is the Latin-1 of the two before it.
+    const names = fc.array(fc.string({ unit: fc.constantFrom('a', 'b', 'Ã', '©', 'é'), maxLength: 4 }), {
+      size: 'large',
+    });
+    await fc.assert(
+      fc.property(names, written => {
+        const out = new ByteWriter();
+        for (const name of written) out.text(name);
+        const input = new ByteReader();
+        input.open(out.view());
+        expect(written.map(() => input.name())).toEqual(written);
+      }),
+    );
+  });
+
   it('a view shows the current message, whatever the lengths of earlier ones', () => {
     const out = new ByteWriter(4);
     const shown = (text: string) => {

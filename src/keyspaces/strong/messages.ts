@@ -320,7 +320,7 @@ function read(input: ByteReader, kind: number): StrongMessage | undefined {
       return message && { type: 'raft', generation, message };
     }
     case KIND['binary-raft']:
-      return { type: 'raft', generation: { number: input.f64(), by: input.text() }, message: readAppend(input) };
+      return { type: 'raft', generation: { number: input.f64(), by: input.name() }, message: readAppend(input) };
     case KIND.poll:
       return parsePoll(unpack(input.rest()));
     case KIND.report:

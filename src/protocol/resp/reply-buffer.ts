@@ -1,3 +1,4 @@
+import { copyOfRange } from '../../lib/byte-range.ts';
 import { bufferView, isReused } from '../../lib/own-bytes.ts';
 import { poison } from '../../lib/poison.ts';
 import { BlockPool } from './block-pool.ts';
@@ -6,7 +7,7 @@ import { BlockPool } from './block-pool.ts';
 export const BY_REFERENCE_BYTES = 16_384;
 
 /** Up to these sizes a loop is faster than `TypedArray.set`, which needs a view for a part of the source. */
-const LOOP_WHOLE_BYTES = 12;
+const LOOP_WHOLE_BYTES = 24;
 const LOOP_PART_BYTES = 40;
 const NO_BLOCK: Buffer = Buffer.alloc(0);
 
@@ -95,10 +96,12 @@ export class ReplyBuffer {
   }
 
   /** Empties the buffer into a new one, which has its first `length` bytes. */
-  takeCopy(length?: number): Buffer {
-    const isInBlock = length === undefined && this.#segments.length === 0 && this.#full.length === 0;
-    const copy = isInBlock ? Buffer.allocUnsafe(this.byteLength) : Buffer.concat(this.takeSegments(), length);
-    if (isInBlock) copy.set(this.take());
+  takeCopy(length = this.byteLength): Buffer {
+    const isInBlock = this.#segments.length === 0 && this.#full.length === 0;
+    const copy = isInBlock
+      ? copyOfRange(this.#block, this.#start, this.#start + length)
+      : Buffer.concat(this.takeSegments(), length);
+    this.#start = this.#end;
     this.recycle();
     return copy;
   }

@@ -70,7 +70,7 @@ function readEntry(input: ByteReader, index: number): CommandEntry {
 }
 
 function readActor(input: ByteReader): string {
-  const actor = input.text();
+  const actor = input.name();
   if (!isActor(actor)) throw new MalformedMessageError('Cannot read an actor: it is empty or too long');
   return actor;
 }

@@ -127,18 +127,17 @@ export function withHeader(batch: Uint8Array, header: EntryHeader): Uint8Array {
   const version = higherVersion(proposed, header.version);
   const fields = fieldsOf(header, version);
   const missing = version === proposed ? 0 : fields.length - fieldsOf(header, proposed).length;
-  const entry = missing === 0 ? batch : Buffer.concat([Buffer.alloc(8 * missing), batch]);
+  const entry = missing === 0 ? asBuffer(batch) : Buffer.concat([Buffer.alloc(8 * missing), batch]);
   entry[0] = version;
-  const view = new DataView(entry.buffer, entry.byteOffset + 1);
-  for (let i = 0; i < fields.length; i++) view.setFloat64(8 * i, fields[i]!);
+  for (let i = 0; i < fields.length; i++) entry.writeDoubleBE(fields[i]!, 1 + 8 * i);
   return entry;
 }
 
 /** The time that the leader has written into an entry. Undefined in log version 1, which has no offset. */
-export function timeOf({ buffer, byteOffset, length }: Uint8Array): LogTime | undefined {
-  const view = new DataView(buffer, byteOffset, length);
-  if (length < 17 || view.getUint8(0) < SINCE.entryLimits) return undefined;
-  return { ms: view.getFloat64(1), offsetMs: view.getFloat64(9) };
+export function timeOf(batch: Uint8Array): LogTime | undefined {
+  if (batch.length < 17 || versionOf(batch) < SINCE.entryLimits) return undefined;
+  const bytes = asBuffer(batch);
+  return { ms: bytes.readDoubleBE(1), offsetMs: bytes.readDoubleBE(9) };
 }
 
 export function versionOf(batch: Uint8Array): LogVersion {
