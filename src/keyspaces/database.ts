@@ -168,6 +168,8 @@ interface AnyDatabase {
   // For operators
 
   describe(): ServerKeyspace;
+  /** The part of `describe` that is cheap enough for every tick. */
+  readonly size: Pick<ServerKeyspace, 'keys' | 'usedBytes'>;
   /**
    * Runs the action once `versionHere` may be called, which a long log entry can delay. Absent if it never has to wait.
    */

@@ -2,7 +2,7 @@ import type { ServerKeyspace } from '../commands/server-interfaces/keyspaces.ts'
 import type { KeyWatcher } from '../storage/observers.ts';
 import { keysInSlot, sizesOf } from './crdt/all-keys.ts';
 import type { CrdtCollections } from './crdt/crdt-collections.ts';
-import { describeEmpty } from './database.ts';
+import { describeEmpty, type KeyedDatabase } from './database.ts';
 import type { Durability } from './durability.ts';
 import type { Eviction } from './eviction/eviction.ts';
 import type { KeyspacePolicy } from './policy.ts';
@@ -46,6 +46,10 @@ export abstract class RecordDatabase<Replica extends RecordReplica> {
 
   keysInSlot(slot: number): number {
     return keysInSlot(this.keyspace, slot);
+  }
+
+  get size(): KeyedDatabase['size'] {
+    return sizesOf(this.keyspace);
   }
 
   /** A subclass adds the figures of its replication. */

@@ -254,8 +254,9 @@ export class Cluster {
     return sumOf(NO_GAUGES, parts);
   }
 
-  tick(): void {
-    for (const engine of this.engines) engine.tick();
+  /** @param isSlowTick whether engines without keyspaces get it too. They have no client that waits for a timer. */
+  tick(isSlowTick = true): void {
+    for (const engine of this.engines) if (isSlowTick || engine.databases.size > 0) engine.tick();
   }
 }
 

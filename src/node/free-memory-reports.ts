@@ -86,7 +86,7 @@ export class FreeMemoryReports {
       // Such a replica takes no writes, and no deletions either. Like one that is down, it must not block the others.
       const isStuck = refusal !== undefined && !hasBufferSpace;
       const keptBytes =
-        isStuck || database.eviction?.canEvict ? 0 : (database.commands?.keptBytes ?? database.describe().usedBytes);
+        isStuck || database.eviction?.canEvict ? 0 : (database.commands?.keptBytes ?? database.size.usedBytes);
       free.set(db, Math.max(0, maxMemoryBytes - keptBytes));
     }
     return free;

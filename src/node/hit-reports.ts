@@ -65,7 +65,7 @@ export class HitReports {
 function needsHits(database: Database): boolean {
   const { policy } = database;
   if (policy.maxMemoryBytes === 0 || !usesHits(evictionPolicyOf(policy))) return false;
-  return database.describe().usedBytes > policy.maxMemoryBytes / 2;
+  return database.size.usedBytes > policy.maxMemoryBytes / 2;
 }
 
 function byEvictor(

@@ -87,7 +87,7 @@ export class MemoryBudget {
     }
     const totalBytes = this.#totalBytes();
     const claimOf = ({ db, maxMemoryBytes }: KeyspacePolicy): Claim => ({
-      usedBytes: databases.get(db)?.describe().usedBytes ?? 0,
+      usedBytes: databases.get(db)?.size.usedBytes ?? 0,
       maxBytes: maxMemoryBytes || Number.POSITIVE_INFINITY,
       canEvict: databases.get(db)?.eviction?.canEvict === true,
       isPaused: databases.get(db)?.eviction?.isPaused === true,

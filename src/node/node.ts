@@ -350,7 +350,8 @@ export class Node implements NodeStatus {
     this.clients.tick(nowMs);
     this.rdbExports.tick(nowMs);
     this.saves?.tick(nowMs);
-    if (nowMs >= this.#nextMembershipTickMs) {
+    const isSlowTick = nowMs >= this.#nextMembershipTickMs;
+    if (isSlowTick) {
       this.#nextMembershipTickMs = nowMs + MEMBERSHIP_TICK_MS;
       member.tick(nowMs);
       this.sentinel.tick();
@@ -360,7 +361,7 @@ export class Node implements NodeStatus {
     if (this.cluster !== undefined) {
       this.#memoryBudget.tick(nowMs, this.cluster.databases);
       this.storage?.disk.countLiveData(this.cluster.databases, this.workingMemory.usedBytes);
-      this.cluster.tick();
+      this.cluster.tick(isSlowTick);
       if (!member.hasLeft) this.#configEdits?.tick(name => this.cluster!.peerOf(name) !== undefined);
       this.#hitReports.tick(nowMs, this.cluster.databases, this.cluster.peers.length);
     }

@@ -60,8 +60,12 @@ class MapDatabase implements KeyedDatabase {
     sink.complete({ status: 'written', applied: mutation.kind === 'set' || found !== undefined, before: undefined });
   }
 
+  get size(): Database['size'] {
+    return { keys: this.#values.size, usedBytes: 0 };
+  }
+
   describe(): ServerKeyspace {
-    return { ...describeEmpty(this.policy), replicas: 1, readNeed: 1, writeNeed: 1, keys: this.#values.size };
+    return { ...describeEmpty(this.policy), replicas: 1, readNeed: 1, writeNeed: 1, ...this.size };
   }
 
   watch(): void {}

@@ -146,6 +146,16 @@ export class StrongKeyspace implements StrongDatabase {
     return this.shards.ownerOf(slot).view.voters();
   }
 
+  get size(): StrongDatabase['size'] {
+    const size = { keys: 0, usedBytes: 0 };
+    for (const { group } of this.shards.all) {
+      const { databases } = group.machine;
+      size.keys += databases.sum(({ store }) => store.accounts.keyCount);
+      size.usedBytes += databases.sum(({ usedBytes }) => usedBytes);
+    }
+    return size;
+  }
+
   describe(): ServerKeyspace {
     const replicas = this.shards.all.map(({ group }) => group.machine.replica);
     const total = (of: (dataset: Dataset) => number): number => sum(replicas.map(({ databases }) => databases.sum(of)));
@@ -160,9 +170,8 @@ export class StrongKeyspace implements StrongDatabase {
       ...(replicas.length > 1 && { shards: replicas.length }),
       readNeed: majority,
       writeNeed: majority,
-      keys: total(({ store }) => store.accounts.keyCount),
+      ...this.size,
       expiring: total(({ store }) => store.accounts.expiringCount),
-      usedBytes: total(({ usedBytes }) => usedBytes),
       evictedKeys: this.eviction.evictedKeys,
       reservedBytes: total(({ reservedBytes }) => reservedBytes),
       filledPages: Math.max(0, ...filled.map(({ filledPages }) => filledPages)),

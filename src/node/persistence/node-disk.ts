@@ -237,7 +237,7 @@ export class NodeDisk implements FlushPort {
     let bytes = workingBytes;
     for (const database of databases.values()) {
       if (!database.durability.isOnDisk) continue;
-      const { usedBytes, keys } = database.describe();
+      const { usedBytes, keys } = database.size;
       bytes += usedBytes + EXTRA_KEY_BYTES * keys;
     }
     space.setLiveBytes(bytes);
