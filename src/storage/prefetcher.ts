@@ -61,7 +61,8 @@ export class Prefetcher {
   lookAhead(keys: readonly (Uint8Array | undefined)[], areWritten = false, isNeeded?: (slot: number) => boolean): void {
     this.#hasher.clear();
     let count = 0;
-    for (const key of keys) {
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i];
       if (key === undefined || count === MAX_EXPECTED) continue;
       const slot = slotOf(key);
       this.#slots[count] = slot;

@@ -57,9 +57,18 @@ export class AccessTimes {
   }
 }
 
-/** FNV-1a, folded. */
+/** A multiplicative hash of four bytes at a time. */
 function cellOf(key: Uint8Array): number {
-  let hash = 0x811c9dc5 | 0;
-  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key[i]!, 0x01000193);
-  return (hash ^ (hash >>> 20)) & (CELLS - 1);
+  const { length } = key;
+  let hash = length;
+  let at = 0;
+  for (; at + 4 <= length; at += 4)
+    hash = mix(hash ^ key[at]! ^ (key[at + 1]! << 8) ^ (key[at + 2]! << 16) ^ (key[at + 3]! << 24));
+  for (; at < length; at++) hash = mix(hash ^ key[at]!);
+  return mix(hash) & (CELLS - 1);
+}
+
+function mix(word: number): number {
+  const product = Math.imul(word, 0x9e3779b1);
+  return product ^ (product >>> 15);
 }

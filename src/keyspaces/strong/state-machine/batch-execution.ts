@@ -114,12 +114,16 @@ export class BatchExecution {
     const resolved = commandsOf(request);
     const lengths: number[] = [];
     let hasErrors = false;
+    // The `isReadOnly` for which the runner is set up, if the next command can share that.
+    let isSetUpForRead: boolean | undefined;
     const areScripts = commands.length > 1 && isScriptRun(request);
     if (!areScripts) this.#runner.checkMemory(request);
     for (let c = 0; c < commands.length && this.#hasTurn(position); c++) {
       const command = resolved[c];
-      if (feeds.recorder.pendingBytes > 0 && feeds.areDueBefore(command, commands[c]!))
+      if (feeds.recorder.pendingBytes > 0 && feeds.areDueBefore(command, commands[c]!)) {
+        isSetUpForRead = undefined;
         yield* this.#runner.publishEvents();
+      }
       if (areScripts) this.#beginScript(scriptOf(request, c));
       const isReadOnly = commands.length === 1 ? request.isRead : !command!.isWrite;
       prefetcher?.advance(this.#runner.databases, request);
@@ -127,11 +131,14 @@ export class BatchExecution {
       // Other replicas skip reads, except scripts: these count towards the budget, and may be new to the cache.
       if (isReadOnly && !mode.isReplying && !command?.isOnScripts) continue;
       const replyStart = reply.byteLength;
-      this.#runner.beginRequest(request, isReadOnly, position, c);
+      if (isSetUpForRead === isReadOnly) this.#runner.continueRun(position, c);
+      else this.#runner.beginRequest(request, isReadOnly, position, c);
       const rest = this.#call(command, commands[c]!, isReadOnly);
+      isSetUpForRead = areScripts || rest !== undefined ? undefined : isReadOnly;
       if (rest !== undefined) yield* rest;
       if (commands.length === 1) return;
       if (areScripts && c + 1 < commands.length) this.#budget.chargeRequest(request, position);
+      if (!mode.isReplying) continue;
       hasErrors ||= reply.isErrorAt(replyStart);
       lengths.push(reply.byteLength - replyStart);
     }

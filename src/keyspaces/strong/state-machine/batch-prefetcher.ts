@@ -5,22 +5,35 @@ import type { Request } from '../../strong-request.ts';
 
 /** Loads the records of a batch's next commands into the CPU cache, which overlaps their cache misses. */
 export class BatchPrefetcher {
-  /** The first key of each command. */
-  readonly #keys: (Buffer | undefined)[] = [];
-  #position = 0;
+  readonly #requests: readonly Request[];
+  /** The first command that has not been prefetched. */
+  #request = 0;
+  #command = 0;
+  /** How many prefetched commands have yet to run. */
+  #ahead = 0;
 
   constructor(requests: readonly Request[]) {
-    for (const request of requests) {
-      const resolved = commandsOf(request);
-      for (let c = 0; c < resolved.length; c++)
-        this.#keys.push(resolved[c]?.keys.first === 1 ? request.commands[c]![1] : undefined);
-    }
+    this.#requests = requests;
   }
 
   /** Call this before each command. */
   advance(databases: Databases, { selection }: Request): void {
-    const at = this.#position++;
-    if (at % MAX_EXPECTED === 0 && at + 1 < this.#keys.length)
-      databases.forReading(selection?.dbIndex ?? 0).store.prefetcher.lookAhead(this.#keys.slice(at, at + MAX_EXPECTED));
+    if (this.#ahead-- > 0) return;
+    this.#ahead = MAX_EXPECTED - 1;
+    databases.forReading(selection?.dbIndex ?? 0).store.prefetcher.lookAhead(this.#takeKeys());
+  }
+
+  /** The first key of each of the next commands. */
+  #takeKeys(): readonly (Buffer | undefined)[] {
+    const keys = new Array<Buffer | undefined>(MAX_EXPECTED);
+    for (let i = 0; this.#request < this.#requests.length; this.#request++, this.#command = 0) {
+      const request = this.#requests[this.#request]!;
+      const resolved = commandsOf(request);
+      for (; this.#command < resolved.length; this.#command++) {
+        if (i === MAX_EXPECTED) return keys;
+        keys[i++] = resolved[this.#command]?.keys.first === 1 ? request.commands[this.#command]![1] : undefined;
+      }
+    }
+    return keys;
   }
 }

@@ -223,7 +223,7 @@ export class CommandRunner {
   }
 
   /**
-   * Call this for each command of a run.
+   * Call this for each command of a run, unless `continueRun` is enough.
    *
    * @param isRead as in `Request`, but for that command.
    * @param position of the request in its batch.
@@ -244,8 +244,14 @@ export class CommandRunner {
     this.executor.keys.beginRequest(
       isRead && (!isTransaction(request) || !isOnScripts(request)),
       events,
-      position * 2 ** 16 + indexInRun,
+      positionInEntry(position, indexInRun),
     );
+  }
+
+  /** Like `beginRequest` with the same request and `isRead` as for the previous command. Not for scripts. */
+  continueRun(position: number, indexInRun: number): void {
+    const { keys } = this.executor;
+    keys.beginRequest(keys.isSkippedByOthers, keys.events, positionInEntry(position, indexInRun));
   }
 
   /** Starts a client's command, or rejects it. If `mustPause` afterwards, `runToEnd` finishes it. */
@@ -420,6 +426,10 @@ export class CommandRunner {
     this.reply.truncate(replyStart);
     this.#innerReply.truncate(0);
   }
+}
+
+function positionInEntry(request: number, indexInRun: number): number {
+  return request * 2 ** 16 + indexInRun;
 }
 
 export function mayGrow(request: Request): boolean {
