@@ -53,6 +53,7 @@ const MULTI: ConnectionCommand<ClusterPort> = {
     // A client pipelines the whole transaction without waiting for this reply, so it must begin in any case.
     connection.transaction = {
       commands: [],
+      resolved: [],
       bytes: 0,
       isRead: true,
       mayGrow: false,
@@ -155,13 +156,16 @@ export function queueCommand(
   const error = rejection ?? reserveMemory(context, bytes);
   if (error !== undefined) {
     transaction.isAborted = true;
-    transaction.commands.length = 0;
+    transaction.commands.length = transaction.resolved.length = 0;
     reply.error(error);
     return true;
   }
   // Arguments are views, so each command may pin a separate buffer that other clients' requests have filled.
   const wastesMemory = transaction.commands.length >= UNCOPIED_COMMANDS && args.at(-1)!.buffer.byteLength > 2 * bytes;
-  if (!transaction.isAborted) transaction.commands.push(wastesMemory ? copyOf(args) : args);
+  if (!transaction.isAborted) {
+    transaction.commands.push(wastesMemory ? copyOf(args) : args);
+    transaction.resolved.push(command);
+  }
   transaction.isRead &&= !command.isWrite && !command.isPublication;
   transaction.mayGrow ||= command.mayGrow;
   transaction.hasNodeCommands ||= command.inTransaction === 'node';

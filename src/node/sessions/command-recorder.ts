@@ -1,3 +1,4 @@
+import type { Transaction } from '../../commands/core/connection.ts';
 import type { CommandContext } from '../../commands/core/context.ts';
 import { redact } from '../../commands/core/redaction.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
@@ -10,6 +11,8 @@ interface RecordedSession {
   readonly connection: ClientConnection;
   readonly context: Pick<CommandContext, 'args' | 'isInExec'>;
 }
+
+const NONE: Pick<Transaction, 'commands' | 'resolved'> = { commands: [], resolved: [] };
 
 /** Reports a connection's commands to the statistics, `SLOWLOG`, `MONITOR`, client tracking and the log. */
 export class CommandRecorder implements ReplyTimer {
@@ -36,21 +39,23 @@ export class CommandRecorder implements ReplyTimer {
 
   started(command: RegisteredCommand, args: readonly Buffer[]): void {
     const { connection } = this.#session;
-    const { accessTimes, counters, monitors, table, tracking } = this.environment;
+    const { accessTimes, counters, monitors } = this.environment;
     const { transaction, noTouch } = connection;
     counters.totalCommandsProcessed++;
     connection.lastCommand = command.fullName;
     accessTimes.record(command, args, noTouch);
     if (transaction === undefined && !monitors.isOn && connection.tracking === undefined) return;
     // The replicas of a strong keyspace execute a transaction's commands together, at its EXEC.
-    const queued = command.fullName === 'exec' && transaction?.isAborted === false ? transaction.commands : [];
-    if (transaction?.isAtomic) for (const call of queued) accessTimes.record(table.lookupCall(call)!, call, noTouch);
-    if (monitors.isOn && !this.#session.context.isInExec)
-      for (const call of [...queued, args])
-        monitors.show(connection.db, connection.address, table.lookupCall(call)!, call);
-    if (connection.tracking !== undefined)
-      for (const call of transaction?.isAtomic ? queued : [args])
-        tracking.clients.willRun(connection, table.lookupCall(call)!, call);
+    const { commands, resolved } = command.fullName === 'exec' && transaction?.isAborted === false ? transaction : NONE;
+    if (monitors.isOn && !this.#session.context.isInExec) {
+      for (const [i, call] of commands.entries()) monitors.show(connection.db, connection.address, resolved[i]!, call);
+      monitors.show(connection.db, connection.address, command, args);
+    }
+    if (!transaction?.isAtomic) return this.track(command, args);
+    for (let i = 0; i < commands.length; i++) {
+      accessTimes.record(resolved[i]!, commands[i]!, noTouch);
+      this.track(resolved[i]!, commands[i]!);
+    }
   }
 
   /** Like `started`, for a queued command that an owner of its slot runs. `MONITOR` has shown it with its `EXEC`. */

@@ -85,19 +85,17 @@ export class HandlerContext implements CommandContext {
     this.exec = QueuedCommands.of(this.#parts.transactions.stepsOfMulti(commands));
   }
 
-  runSplit({ commands, isRead, mayGrow, isOnIndexes }: Transaction): void {
-    const split = new SplitTransaction(commands, this.#environment.table);
-    if (split.replicated.length === 0 && !this.#parts.strong.isWatching) return this.runQueued(commands);
+  runSplit(transaction: Transaction): void {
+    const { commands } = transaction;
+    const split = new SplitTransaction(transaction);
+    if (split.replicated.commands.length === 0 && !this.#parts.strong.isWatching) return this.runQueued(commands);
     const queued = new QueuedCommands();
     const run = (replies: Buffer | undefined): void => {
       queued.start(replies === undefined ? [] : split.stepsAfter(replies));
       // Not left to `Session.resume`, so that the transactions of this node's clients publish in commit order.
       this.#parts.continueExec();
     };
-    this.#parts.strong.transact(
-      { commands: split.replicated, isRead, mayGrow, isOnIndexes },
-      { length: commands.length, run },
-    );
+    this.#parts.strong.transact({ ...transaction, ...split.replicated }, { length: commands.length, run });
     this.exec = queued;
   }
 }

@@ -1,8 +1,8 @@
-import type { CommandTable } from '../../commands/core/command-table.ts';
+import type { Transaction } from '../../commands/core/connection.ts';
 import { elementsIn } from '../../protocol/resp/encoded-reply.ts';
 import type { Step } from './queued-commands.ts';
 
-type Commands = readonly (readonly Buffer[])[];
+type Calls = Pick<Transaction, 'commands' | 'resolved'>;
 
 /**
  * An atomic transaction with commands that need the client's node. The replicas run the other commands first, as one
@@ -16,21 +16,20 @@ type Commands = readonly (readonly Buffer[])[];
  */
 export class SplitTransaction {
   /** The part that the replicas run. */
-  readonly replicated: Commands;
-  readonly #commands: Commands;
-  readonly #table: CommandTable;
+  readonly replicated: Calls;
+  readonly #all: Calls;
 
-  constructor(commands: Commands, table: CommandTable) {
-    this.#commands = commands;
-    this.#table = table;
-    this.replicated = commands.filter(args => table.lookupCall(args)!.inTransaction !== 'node');
+  constructor(all: Calls) {
+    const isReplicated = (_: unknown, i: number): boolean => all.resolved[i]!.inTransaction !== 'node';
+    this.#all = all;
+    this.replicated = { commands: all.commands.filter(isReplicated), resolved: all.resolved.filter(isReplicated) };
   }
 
   /** @param replies the encoded array of the replies to `replicated`. */
   *stepsAfter(replies: Buffer): Generator<Step, void> {
     const elements = elementsIn(replies);
-    for (const args of this.#commands) {
-      const { inTransaction } = this.#table.lookupCall(args)!;
+    for (const [i, args] of this.#all.commands.entries()) {
+      const { inTransaction } = this.#all.resolved[i]!;
       const reply = inTransaction === 'node' ? undefined : elements.next().value;
       yield inTransaction === 'replicas' ? reply! : args;
     }

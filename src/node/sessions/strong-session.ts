@@ -14,7 +14,6 @@ import {
   bytesOf,
   type ClientQueue,
   lengthOf,
-  type Request,
   type RequestSource,
   type SearchCall,
   type StrongCommands,
@@ -41,6 +40,8 @@ import { IndexWait } from './index-wait.ts';
 import type { ReplyQueue } from './reply-queue.ts';
 
 type StrongServer = Pick<Server, 'renames' | 'clusterEnabled' | 'clusterView' | 'membership' | 'setting' | 'wallMs'>;
+
+type ReplicatedTransaction = Pick<Transaction, 'commands' | 'resolved' | 'isRead' | 'mayGrow' | 'isOnIndexes'>;
 
 interface Watched {
   readonly database: StrongDatabase;
@@ -283,15 +284,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   }
 
   /** Submits a transaction as one request. With a `remainder`, a successful reply is only the header of the array. */
-  transact(
-    {
-      commands,
-      isRead,
-      mayGrow,
-      isOnIndexes,
-    }: Pick<Transaction, 'isRead' | 'mayGrow' | 'isOnIndexes'> & Pick<Request, 'commands'>,
-    remainder?: Remainder,
-  ): void {
+  transact({ commands, resolved, isRead, mayGrow, isOnIndexes }: ReplicatedTransaction, remainder?: Remainder): void {
     const watched = this.#watched;
     const waitError = this.#indexWait?.error;
     // The client's later commands would be just as late.
@@ -305,10 +298,9 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       this.replies.current.error(error);
       return remainder?.run(undefined);
     }
-    const resolved = commands.map(knownCommand);
     const calls = isOnIndexes
-      ? commands.map((args, i) => withSettings(args, resolved[i]?.name, this.#server.setting))
-      : [...commands];
+      ? commands.map((args, i) => withSettings(args, resolved[i]!.name, this.#server.setting))
+      : commands;
     const request = new ClientRequest(this, calls, resolved, { isWrite: !isRead, mayGrow });
     // Even an empty list marks the request as a transaction.
     request.watched = watched?.keys ?? [];

@@ -1,6 +1,7 @@
 // @module-tag slow
 
 import { expect, it } from 'vitest';
+import { knownCommand } from '../../../src/commands/execution/command-lookup.ts';
 import type { StrongRequest } from '../../../src/keyspaces/strong-request.ts';
 import { WorkingMemory } from '../../../src/lib/working-memory.ts';
 import type { ClientConnection } from '../../../src/node/sessions/client-connection.ts';
@@ -40,6 +41,7 @@ it('WATCH accepts 300,000 keys', () => {
   session.watch(Array.from({ length: 300_000 }, (_, i) => Buffer.from(String(i))));
   session.transact({
     commands: [[Buffer.from('PING')]],
+    resolved: [knownCommand([Buffer.from('PING')])!],
     isRead: true,
     mayGrow: false,
     isOnIndexes: false,
