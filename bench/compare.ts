@@ -1,18 +1,22 @@
 /**
  * This checkout against a commit, both bundled as they are installed: see docs/operating/benchmarks.md.
  *
- *     npm run bench -- --against COMMIT [--only pipeline,ring,durable,etcd,memory,heavy,stages,scripts,script-stages]
- *                      [--rounds 5 --seconds N]
+ *     npm run bench -- --against COMMIT [--only PART,...] [--rounds 5 --seconds N]
  *
- * `pipeline` and `stages` take `--commands set,get,mix`, and `ring` takes `--loads set-0,hgetall-1 --pipeline 16,1`.
+ * The parts are release, pipeline, families, ring, durable, etcd, memory, heavy, stages, scripts and script-stages.
+ * `pipeline` and `stages` take `--commands set,get,mix`, `families` takes `--families sets,geo`, and `ring` takes
+ * `--loads set-0,hgetall-1 --pipeline 16,1`.
  */
 
 import { buildCheckout, buildCommit } from './compare/builds.ts';
 import { comparePipelines, compareRings, RING_LOADS } from './compare/cpu-time.ts';
 import { compareWithEtcd, compareWithWait } from './compare/durable.ts';
+import { compareFamilies } from './compare/families.ts';
+import { FAMILY_LOADS, type Family } from './compare/family-loads.ts';
 import { compareHeavyCommands } from './compare/heavy.ts';
 import { COMMANDS } from './compare/loads.ts';
 import { comparePeakMemory } from './compare/memory.ts';
+import { compareWithRelease } from './compare/release.ts';
 import { compareScripts } from './compare/scripts.ts';
 import { profileScriptStages, profileStages } from './compare/stages.ts';
 import { commandLine, listFlag, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
@@ -24,7 +28,9 @@ const PAIRED_SECONDS = 10;
 
 /** The title, the measurement, and the default of `--seconds` unless that is 1. */
 const PARTS = {
+  release: ['CPU time per operation; fails if one is over 5 % dearer', compareWithRelease, PAIRED_SECONDS],
   pipeline: ['CPU time per command on one node in memory, pipeline 16', comparePipelines, PAIRED_SECONDS],
+  families: ['CPU time per command of each family on one node in memory', compareFamilies, 2],
   ring: ['CPU time per command of three nodes in memory, through one of them', compareRings, PAIRED_SECONDS],
   durable: ['Three nodes on disk, against Redis with `WAIT 1` and `always`', compareWithWait],
   etcd: ['Three nodes on disk, 50 clients, against etcd', compareWithEtcd],
@@ -39,6 +45,7 @@ const flags = readFlags({
   against: { type: 'string', default: 'HEAD' },
   only: { type: 'string' },
   commands: { type: 'string' },
+  families: { type: 'string' },
   loads: { type: 'string' },
   pipeline: { type: 'string' },
   rounds: { type: 'string', default: '5' },
@@ -46,6 +53,7 @@ const flags = readFlags({
 });
 const parts = orRefuse(() => listFlag('only', flags.only, Object.keys(PARTS) as (keyof typeof PARTS)[]));
 const commands = orRefuse(() => listFlag('commands', flags.commands, COMMANDS));
+const families = orRefuse(() => listFlag('families', flags.families, Object.keys(FAMILY_LOADS) as Family[]));
 const ringLoads = orRefuse(() =>
   listFlag('loads', flags.loads, Object.keys(RING_LOADS) as (keyof typeof RING_LOADS)[]),
 );
@@ -60,10 +68,11 @@ if (parts.includes('etcd')) requireEtcd();
 const machine = describeMachine();
 const commit = orRefuse(() => buildCommit(flags.against));
 const builds = [await buildCheckout(), commit] as const;
+const options = { builds, commands, families, ringLoads, pipelines, rounds };
 for (const part of parts) {
   const [title, measure, seconds = 1] = PARTS[part];
-  const table = await measure({ builds, commands, ringLoads, pipelines, rounds, seconds: givenSeconds ?? seconds });
+  const table = await measure({ ...options, seconds: givenSeconds ?? seconds });
   process.stdout.write(`\n## ${title}\n\n${table}\n`);
 }
 process.stdout.write(`\n\`${commandLine('bench --')}\`: ${rounds} rounds. ${machineLine(machine)}\n`);
-process.exit(0);
+process.exit();

@@ -1,8 +1,6 @@
 import { benchmarkKey, digitsOf } from '../harness/fill.ts';
-import type { PairedLoad } from '../harness/paired.ts';
+import type { CommandSet } from '../harness/paired.ts';
 import type { Commands } from '../harness/pipeline-clients.ts';
-
-export type CommandSet = Pick<PairedLoad, 'fill' | 'commands'>;
 
 const KEYS = 100_000;
 const SMALL_HASHES = 4_000;
@@ -12,7 +10,7 @@ const VALUE = 'x'.repeat(64);
 const STRIDE = 7_919;
 
 /** @param at gets the key's number, and the command's. */
-function onEach(count: number, at: (key: number, index: number) => readonly string[]): Commands {
+export function onEach(count: number, at: (key: number, index: number) => readonly string[]): Commands {
   return { count, at: index => at((index * STRIDE) % count, index) };
 }
 
@@ -45,6 +43,10 @@ export const COMMAND_SETS = {
   },
   // Each pass reverses the order of the members.
   ZADD: { fill: zadd(-1), commands: { count: 2 * KEYS, at: i => zadd(i < KEYS ? 1 : -1).at(i % KEYS) } },
+  'A transaction of two SETs': {
+    fill: SET,
+    commands: { count: KEYS, at: i => (i % 4 === 0 ? ['MULTI'] : i % 4 === 3 ? ['EXEC'] : SET.at(i)) },
+  },
   'HSET of a small hash': {
     fill: SMALL_HASH_FILL,
     commands: onEach(FIELDS * SMALL_HASHES, (n, i) => [

@@ -3,12 +3,14 @@ import { percent } from '../harness/report.ts';
 import { median, pairwiseRatio } from '../harness/statistics.ts';
 import type { Build } from './builds.ts';
 import type { RING_LOADS } from './cpu-time.ts';
+import type { Family } from './family-loads.ts';
 import type { Command } from './loads.ts';
 
 /** The options of every part of a comparison. A part returns a Markdown table. */
 export interface Comparison {
   readonly builds: readonly [checkout: Build, commit: Build];
   readonly commands: readonly Command[];
+  readonly families: readonly Family[];
   readonly ringLoads: readonly (keyof typeof RING_LOADS)[];
   /** The depths for `ringLoads`. */
   readonly pipelines: readonly number[];

@@ -2,14 +2,14 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DEFAULT_KEYSPACES } from '../../src/config/schema.ts';
 import { temporaryDirectory } from '../../test/support/temporary-directory.ts';
-import { type Cost, measurePaired } from '../harness/paired.ts';
+import { commandLoad, measurePaired } from '../harness/paired.ts';
 import { markdownTable } from '../harness/report.ts';
 import { startCoterie } from '../harness/start-coterie.ts';
 import { startRedis } from '../harness/start-redis.ts';
-import { mean, meanRatio } from '../harness/statistics.ts';
-import { type Build, PASSWORD, startServers } from './builds.ts';
+import { PASSWORD, startServers } from './builds.ts';
 import { COMMAND_SETS } from './command-sets.ts';
 import type { Comparison } from './comparison.ts';
+import { cellsOf, headingsOf, ratioCell, reported } from './paired-cells.ts';
 
 interface RingLoad {
   readonly command: keyof typeof COMMAND_SETS;
@@ -43,9 +43,9 @@ export async function comparePipelines(comparison: Comparison): Promise<string> 
   ];
   const rows: string[][] = [];
   for (const command of commands) {
-    const load = { ...COMMAND_SETS[command], db: 0, pipeline: 16 };
+    const load = commandLoad(COMMAND_SETS[command], { pipeline: 16 });
     const [ours, theirs, redis] = await measurePaired(starts, load, comparison);
-    rows.push(reported([command, ...cellsOf(ours!, theirs!), ratioCell(ours!, redis!, 'allThreads')]));
+    rows.push(reported([command, ...cellsOf(ours!, theirs!), ratioCell(ours!, redis!)]));
   }
   return markdownTable(['', ...headingsOf(builds[1]), '÷ Redis'], rows);
 }
@@ -63,7 +63,8 @@ export async function compareRings(comparison: Comparison): Promise<string> {
           () =>
             startCoterie(3, [], 'none', { program, flags: () => flags }),
       );
-      const [ours, theirs] = await measurePaired(starts, { ...COMMAND_SETS[command], db, pipeline }, comparison);
+      const load = commandLoad(COMMAND_SETS[command], { db, pipeline });
+      const [ours, theirs] = await measurePaired(starts, load, comparison);
       const title = coordinator === undefined ? command : `${command}, \`coordinator: ${coordinator}\` in both`;
       rows.push(reported([title, String(db), String(pipeline), ...cellsOf(ours!, theirs!)]));
     }
@@ -76,25 +77,4 @@ function configWith(coordinator: string): string {
   const [eventual, ...others] = DEFAULT_KEYSPACES;
   writeFileSync(path, JSON.stringify({ keyspaces: [{ ...eventual, coordinator }, ...others] }));
   return path;
-}
-
-function headingsOf({ name }: Build): readonly string[] {
-  return ['CPU', name, `÷ ${name}`, `main threads ÷ ${name}`];
-}
-
-function cellsOf(ours: readonly Cost[], theirs: readonly Cost[]): readonly string[] {
-  const times = [ours, theirs].map(costs => `${mean(costs.map(({ allThreads }) => allThreads)).toFixed(2)} µs`);
-  return [...times, ratioCell(ours, theirs, 'allThreads'), ratioCell(ours, theirs, 'mainThreads')];
-}
-
-function ratioCell(ours: readonly Cost[], theirs: readonly Cost[], threads: keyof Cost): string {
-  const figures = (costs: readonly Cost[]): readonly number[] => costs.map(cost => cost[threads]);
-  const { ratio, error } = meanRatio(figures(ours), figures(theirs));
-  return error === undefined ? ratio.toFixed(3) : `${ratio.toFixed(3)} ± ${error.toFixed(3)}`;
-}
-
-/** A table takes minutes, so each row is shown when it is known. */
-function reported(row: string[]): string[] {
-  process.stderr.write(`${row.join(' | ')}\n`);
-  return row;
 }

@@ -1,8 +1,9 @@
 import type { Contestant } from '../harness/contestant.ts';
 import type { Side } from '../harness/duel.ts';
+import type { CommandSet } from '../harness/paired.ts';
 import { PipelineClients, sendCommands } from '../harness/pipeline-clients.ts';
 import { runRedisBenchmark } from '../harness/redis-benchmark.ts';
-import { COMMAND_SETS, type CommandSet } from './command-sets.ts';
+import { COMMAND_SETS } from './command-sets.ts';
 
 export const COMMANDS = ['SET', 'GET', 'MIX', 'INCR', 'HSET', 'HGET', 'LPUSH', 'RPOP', 'ZADD'] as const;
 export type Command = (typeof COMMANDS)[number];

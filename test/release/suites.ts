@@ -59,6 +59,7 @@ const ON_THE_HOST: readonly Suite[] = [
   script('limits', needsRedis72, ...'--nodes 3 --burst-mib 192 --catch-up-mib 1024 --cache-policies 2'.split(' ')),
   script('regions', () => []),
   script('large-cluster', () => []),
+  script('speed', () => absent('redis-server', 'redis-benchmark', 'chrt', 'taskset')),
 ];
 
 /** The lanes share no ports or bundles, as two runs of Vitest would. */
