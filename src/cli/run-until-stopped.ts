@@ -4,7 +4,7 @@ import { exitDespiteThread } from '../io/process/blocked-exit.ts';
 import { Failure } from '../io/process/failure.ts';
 import { releaseMemoryWhenIdle } from '../io/process/idle-memory.ts';
 import { releaseMemoryUnderPressure } from '../io/process/memory-pressure.ts';
-import { limitV8Memory, restartProcess } from '../io/process/process-tuning.ts';
+import { restartProcess, tuneV8 } from '../io/process/process-tuning.ts';
 import { onStopSignals } from '../io/process/signals.ts';
 import { DataDirError } from '../io/startup/data-dir.ts';
 import { openNode, stopNode } from '../io/startup/open-node.ts';
@@ -63,8 +63,8 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
   if (running === undefined) return;
   // Node.js does it at exit: too late for the other nodes of a local cluster, and never after a crash.
   flushCompileCache();
-  limitV8Memory();
   const { clients, server } = running.core;
+  tuneV8(server.keyspaces().every(({ policy }) => policy === 'strong'));
   releaseMemoryWhenIdle(
     () => clients.counters.totalNetInputBytes + clients.counters.totalNetOutputBytes,
     () => sum(server.keyspaces().map(({ reservedBytes }) => reservedBytes)),

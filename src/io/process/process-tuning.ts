@@ -44,6 +44,9 @@ export function restartProcess(flags: readonly string[] = []): void {
   process.execve?.(execPath, [execPath, ...flags, ...execArgv, ...argv.slice(1)], { ...NODE_ENVIRONMENT, ...env });
 }
 
+/** V8's defaults are 400 and 3,000. */
+const EARLY_OPTIMIZATION = ['--invocation-count-for-maglev=100', '--invocation-count-for-turbofan=600'];
+
 /**
  * Limits the heap's growth between full collections, where V8 would let it quadruple. A small container also does
  * without the mid-tier compiler: the first load queues hundreds of jobs for it, and glibc retains their 30 MiB.
@@ -51,9 +54,13 @@ export function restartProcess(flags: readonly string[] = []): void {
  * Pretenuring is off, because one burst would make V8 allocate all later requests in the old generation.
  *
  * Call this after startup: with these flags V8 rejects all cached code, including that of Node.js itself.
+ *
+ * @param optimizesEarly for a node that runs much code only once per log entry, which V8 would take minutes to optimize.
  */
-export function limitV8Memory(): void {
-  const flags = isSmallContainer() ? ['--heap-growing-percent=30', '--no-maglev'] : ['--heap-growing-percent=100'];
+export function tuneV8(optimizesEarly: boolean): void {
+  const flags = isSmallContainer()
+    ? ['--heap-growing-percent=30', '--no-maglev']
+    : ['--heap-growing-percent=100', ...(optimizesEarly ? EARLY_OPTIMIZATION : [])];
   const { setFlagsFromString } = process.getBuiltinModule('node:v8');
   for (const flag of [...flags, '--no-allocation-site-pretenuring']) if (!isGiven(flag)) setFlagsFromString(flag);
 }

@@ -72,8 +72,8 @@ it('coterie start runs with the flags of Node.js that it needs', SLOW, async () 
   expect(command).toEqual(expect.arrayContaining([...NODE_FLAGS]));
 });
 
-it('V8 knows the flags that are set after startup', SLOW, () => {
-  const program = `process.env.COTERIE_MEMORY_LIMIT = '256mb'; (await import(${MODULE})).limitV8Memory();`;
+it.for(['256mb', '4gb'])('V8 knows the flags that are set after startup, with %s', SLOW, limit => {
+  const program = `process.env.COTERIE_MEMORY_LIMIT = '${limit}'; (await import(${MODULE})).tuneV8(true);`;
   const script = `"$0" --input-type=module --no-warnings --eval "$1" 2>&1`;
   expect(execFileSync('sh', ['-c', script, process.execPath, program], { encoding: 'utf8' })).toBe('');
 });
