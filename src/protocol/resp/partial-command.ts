@@ -23,7 +23,7 @@ export class PartialCommand {
   append(chunk: Buffer, start: number, end: number, expectedBytes = 0): void {
     if (this.#whole !== undefined && this.#used + end - start <= this.#whole.length) {
       this.#used += chunk.copy(this.#whole, this.#used, start, end);
-      if (end - start >= BY_REFERENCE_BYTES) free(chunk.subarray(start, end));
+      freeIfLong(chunk.subarray(start, end));
       return;
     }
     this.#splitWhole();
@@ -31,8 +31,7 @@ export class PartialCommand {
     const { byteLength } = this.#chunks;
     const total = byteLength + expectedBytes;
     // The buffer at least doubles, so bytes are copied only a few times however many large arguments follow.
-    if (total >= LARGE_BYTES && byteLength >= total * MIN_SHARE && expectedBytes >= byteLength)
-      this.#joinChunks(total, true);
+    if (total >= LARGE_BYTES && byteLength >= total * MIN_SHARE && expectedBytes >= byteLength) this.#joinChunks(total);
   }
 
   /**
@@ -42,10 +41,11 @@ export class PartialCommand {
   finish(chunk: Buffer, end: number): Buffer {
     if (this.#whole === undefined || this.#used + end > this.#whole.length) {
       this.#splitWhole();
-      this.#joinChunks(this.byteLength + end, false);
+      this.#joinChunks(this.byteLength + end);
     }
     const whole = this.#whole!;
     const length = this.#used + chunk.copy(whole, this.#used, 0, end);
+    freeIfLong(chunk.subarray(0, end));
     this.#whole = undefined;
     this.#used = 0;
     return length === whole.length ? whole : whole.subarray(0, length);
@@ -72,14 +72,19 @@ export class PartialCommand {
     this.#used = 0;
   }
 
-  #joinChunks(totalBytes: number, frees: boolean): void {
+  #joinChunks(totalBytes: number): void {
     const whole = Buffer.allocUnsafeSlow(totalBytes);
     for (let part = this.#chunks.take(); part !== undefined; part = this.#chunks.take()) {
       this.#used += part.copy(whole, this.#used);
-      if (frees) free(part);
+      freeIfLong(part);
     }
     this.#whole = whole;
   }
+}
+
+/** V8 runs a full garbage collection for every 64 MiB of buffers that are left to it. */
+function freeIfLong(part: Buffer): void {
+  if (part.length >= BY_REFERENCE_BYTES) free(part);
 }
 
 /** Frees a buffer by detaching it, unless it is a view of a shared chunk, which earlier commands may still use. */

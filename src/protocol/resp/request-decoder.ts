@@ -82,7 +82,7 @@ export class RequestDecoder {
 
   /**
    * Appends the client's next bytes: by reference, except for small chunks queued after others. The caller must not
-   * reuse a larger chunk. Ignored after an error.
+   * use a larger chunk again: it may be detached. Ignored after an error.
    */
   push(chunk: Buffer): void {
     if (this.#error === undefined) this.#input.push(chunk);

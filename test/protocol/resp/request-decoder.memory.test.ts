@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { ownCopy } from '../../../src/lib/own-bytes.ts';
 import { PartialCommand } from '../../../src/protocol/resp/partial-command.ts';
 import { RequestDecoder } from '../../../src/protocol/resp/request-decoder.ts';
 import { encodeRequest } from '../../../src/protocol/resp/request-encoder.ts';
@@ -203,6 +204,15 @@ describe('the arguments', () => {
     const request = decoder.next();
     input.fill(0);
     expect(encodeRequest(request ?? [])).toEqual(copy);
+  });
+
+  it('of a command in several long chunks leave none of them to the garbage collector', () => {
+    const input = encodeRequest(['SET', 'a', 'x'.repeat(100_000)]);
+    const chunks = [input.subarray(0, CHUNK_BYTES), input.subarray(CHUNK_BYTES)].map(part => ownCopy(part));
+    const decoder = newDecoder();
+    for (const chunk of chunks) decoder.push(chunk);
+    expect(encodeRequest(decoder.next() ?? []).equals(input)).toBe(true);
+    expect(chunks.map(({ buffer }) => buffer.detached)).toEqual([true, true]);
   });
 
   it('count as buffered until their command is taken', () => {
