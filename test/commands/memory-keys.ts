@@ -1,6 +1,6 @@
 import type { CrdtKeys } from '../../src/commands/core/context.ts';
 import type { ReplyWriter } from '../../src/protocol/resp/reply-writer.ts';
-import { valueAfter } from '../../src/storage/operations/increment.ts';
+import { sumOf } from '../../src/storage/operations/increment.ts';
 import { conditionHolds, type Mutation, refusalOf } from '../../src/storage/operations/mutation.ts';
 import type { LiveValue } from '../../src/storage/operations/outcome.ts';
 import { NEVER } from '../../src/storage/records/record.ts';
@@ -113,7 +113,8 @@ export class MemoryKeys implements CrdtKeys {
     else if (mutation.kind === 'expire') {
       this.held.set(name, { value: this.held.get(name)!.value, expiryAtMs: mutation.atMs });
     } else if (mutation.kind === 'add') {
-      this.held.set(name, { value: valueAfter(before, mutation), expiryAtMs: before?.expiryAtMs ?? NEVER });
+      const { sum } = sumOf(before, mutation) as { sum: string };
+      this.held.set(name, { value: Buffer.from(sum), expiryAtMs: before?.expiryAtMs ?? NEVER });
     } else {
       const expiry = mutation.kind === 'raise' ? 'keep' : mutation.expiry;
       const expiryAtMs = expiry === 'keep' ? (before?.expiryAtMs ?? NEVER) : expiry;

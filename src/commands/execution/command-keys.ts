@@ -1,3 +1,4 @@
+import { assert } from '../../lib/assert.ts';
 import { type ByteRange, copyBytes } from '../../lib/byte-range.ts';
 import { halfSipHash } from '../../lib/half-sip-hash.ts';
 import type { Random } from '../../lib/ports/random.ts';
@@ -9,7 +10,7 @@ import { MAX_DECIMAL_BYTES, writeDecimal } from '../../protocol/resp/decimal.ts'
 import { parseShortInteger } from '../../protocol/resp/int64.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { bytesOf, DetachedValue } from '../../storage/operations/detached-value.ts';
-import { type Increment, valueAfter } from '../../storage/operations/increment.ts';
+import { type Increment, type Sum, sumOf } from '../../storage/operations/increment.ts';
 import { conditionHolds, type Mutation, refusalOf, resolveExpiry } from '../../storage/operations/mutation.ts';
 import type { LiveValue } from '../../storage/operations/outcome.ts';
 import { MAX_EXPECTED, NO_RECORD } from '../../storage/record-store.ts';
@@ -250,6 +251,16 @@ export class CommandKeys implements DatasetKeys {
     return before + amount;
   }
 
+  increment(key: Buffer, increment: Increment): Sum {
+    const found = this.findString(key);
+    const result = sumOf(found, increment);
+    if ('error' in result) return result;
+    // Commands run serially here, so an increment needs no CRDT counter.
+    this.dataset.put(key, Buffer.from(result.sum), 'keep');
+    this.#notifyOf(key, increment, found === undefined);
+    return result;
+  }
+
   writeInto(key: Buffer, offset: number, bytes: Uint8Array): number {
     this.requireRewrite(key);
     const existed = this.events !== undefined && this.dataset.has(key);
@@ -395,8 +406,7 @@ export class CommandKeys implements DatasetKeys {
   }
 
   write(key: Buffer, mutation: Mutation, project: WriteReply): void {
-    const needsString = mutation.kind === 'add' || mutation.returnBefore === true;
-    const refusal = refusalOf(mutation, needsString ? this.find(key) : undefined);
+    const refusal = refusalOf(mutation, mutation.returnBefore ? this.find(key) : undefined);
     if (refusal !== undefined) this.reply.error(refusal.error);
     else project(this.reply, this.#change(key, mutation));
   }
@@ -423,12 +433,11 @@ export class CommandKeys implements DatasetKeys {
   }
 
   #change(key: Buffer, mutation: Mutation): Written {
+    assert(mutation.kind !== 'add', 'Cannot write an increment: a dataset has a method for it');
     const found = this.find(key);
     const applied = conditionHolds(mutation, found);
     const before = mutation.returnBefore ? found && DetachedValue.copyOf(found, true) : undefined;
-    // Commands run serially here, so an increment needs no CRDT counter.
-    if (mutation.kind === 'add') this.dataset.put(key, valueAfter(found, mutation), 'keep');
-    else if (applied) this.#apply(key, found === undefined ? resolveExpiry(mutation, found) : mutation);
+    if (applied) this.#apply(key, found === undefined ? resolveExpiry(mutation, found) : mutation);
     if (applied) this.#notifyOf(key, mutation, found === undefined);
     if (before === undefined) return applied ? APPLIED : NOT_APPLIED;
     return { status: 'written', applied, before };

@@ -1,5 +1,6 @@
 import { MIN_INT64, parseExactInt64, parseShortInteger } from '../../protocol/resp/int64.ts';
-import { type Increment, sumOf } from '../../storage/operations/increment.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { type Increment, type Sum, sumOf } from '../../storage/operations/increment.ts';
 import { latin1Of, MAX_NUMBER_BYTES } from '../../storage/records/counter-crdt.ts';
 import { truncatedText } from '../core/arguments.ts';
 import type { KeyCommand } from '../core/command.ts';
@@ -82,15 +83,19 @@ function addInteger(context: KeyCommandContext, increment: number | bigint): voi
   else reply.integer(sum);
 }
 
-/** Replies with the sum, computed from the previous value that the coordinator returns. */
-function add({ args, keys }: KeyCommandContext, amount: string, isInteger: boolean): void {
+/** In a leaderless keyspace, the sum is computed from the previous value that the coordinator returns. */
+function add({ args, keys, reply }: KeyCommandContext, amount: string, isInteger: boolean): void {
   const increment: Increment = { kind: 'add', amount, isInteger };
-  keys.write(args[1]!, { ...increment, returnBefore: true }, (reply, { before }) => {
-    const result = sumOf(before, increment);
-    if ('error' in result) reply.error(result.error);
-    else if (isInteger) reply.integer(BigInt(result.sum));
-    else reply.bulkString(result.sum);
-  });
+  if ('increment' in keys) return replySum(reply, keys.increment(args[1]!, increment), isInteger);
+  keys.write(args[1]!, { ...increment, returnBefore: true }, (later, { before }) =>
+    replySum(later, sumOf(before, increment), isInteger),
+  );
+}
+
+function replySum(reply: ReplyWriter, result: Sum, isInteger: boolean): void {
+  if ('error' in result) reply.error(result.error);
+  else if (isInteger) reply.integer(BigInt(result.sum));
+  else reply.bulkString(result.sum);
 }
 
 export const INCR_COMMANDS: readonly KeyCommand[] = [INCR, DECR, INCRBY, DECRBY, INCRBYFLOAT];

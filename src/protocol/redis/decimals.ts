@@ -9,7 +9,8 @@ const MAX_EXPONENT = 4_932;
 
 /** The decimal places that Redis prints (util.c, `ld2string`). */
 const SHOWN_DIGITS = 17;
-const UNITS_OF_ONE = 10n ** BigInt(SHOWN_DIGITS);
+const POWERS_OF_TEN = Array.from({ length: SHOWN_DIGITS + 1 }, (_, exponent) => 10n ** BigInt(exponent));
+const UNITS_OF_ONE = POWERS_OF_TEN[SHOWN_DIGITS]!;
 
 /** `digits` × 10^`exponent`. */
 interface Decimal {
@@ -63,7 +64,7 @@ function unitsOf({ digits, exponent }: Decimal): bigint {
 /** `digits` × 10^`exponent` in units of 10^−17, rounded half up. */
 function roundTo(digits: bigint, exponent: number): bigint {
   const shift = exponent + SHOWN_DIGITS;
-  if (shift >= 0) return digits * 10n ** BigInt(shift);
+  if (shift >= 0) return digits * (POWERS_OF_TEN[shift] ?? 10n ** BigInt(shift));
   const unit = 10n ** BigInt(-shift);
   return (digits + unit / 2n) / unit;
 }

@@ -1,4 +1,3 @@
-import { assert } from '../../lib/assert.ts';
 import { isInfinite, parseUnits, textOfUnits } from '../../protocol/redis/decimals.ts';
 import {
   MAX_INT64,
@@ -26,6 +25,7 @@ const SHORT_INTEGER = /^-?[1-9]\d{0,14}$/;
 const NO_NUMBER = new Uint8Array(0);
 /** The limit for a decimal sum: 10^308, in units of 10^−17. */
 export const MAX_UNITS = 10n ** 325n;
+const MIN_UNITS = -MAX_UNITS;
 
 // The error texts of Redis 7.
 export const NOT_AN_INTEGER = 'ERR value is not an integer or out of range';
@@ -39,7 +39,7 @@ export const TOO_MANY_COUNTER_ACTORS = {
   error: `ERR ${MAX_TOTALS} processes have incremented this key, which is the limit: read it with GETDEL, and add the value to another key`,
 } as const satisfies Outcome;
 
-type Sum = { readonly sum: string } | { readonly error: string };
+export type Sum = { readonly sum: string } | { readonly error: string };
 
 /** The sum as text, or the error for the client. @param before the key's live value. */
 export function sumOf(before: LiveValue | undefined, increment: Increment): Sum {
@@ -68,20 +68,17 @@ export function parseFloatUnits(text: string): bigint | undefined {
 }
 
 function sumOfDecimals(a: string, b: string): Sum {
-  const [x, y] = [a, b].map(parseFloatUnits);
+  const [x, y] = [parseFloatUnits(a), parseFloatUnits(b)];
   if (x === undefined || y === undefined) return { error: NOT_A_FLOAT };
-  const isInRange = [x, y, x + y].every(units => units <= MAX_UNITS && units >= -MAX_UNITS);
-  return isInRange ? { sum: textOfUnits(x + y) } : { error: NOT_FINITE };
+  const sum = x + y;
+  return isInRange(x) && isInRange(y) && isInRange(sum) ? { sum: textOfUnits(sum) } : { error: NOT_FINITE };
+}
+
+function isInRange(units: bigint): boolean {
+  return units <= MAX_UNITS && units >= MIN_UNITS;
 }
 
 /** The amount in units of 10^−17. */
 export function unitsOf({ amount }: Increment): bigint {
   return parseUnits(amount)!;
-}
-
-/** The key's value after the increment, which the caller has validated. */
-export function valueAfter(before: LiveValue | undefined, increment: Increment): Buffer {
-  const result = sumOf(before, increment);
-  assert('sum' in result, 'Cannot add: the value is no number');
-  return Buffer.from(result.sum);
 }

@@ -1,4 +1,5 @@
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import type { Increment, Sum } from '../../storage/operations/increment.ts';
 import type { Mutation } from '../../storage/operations/mutation.ts';
 import type { LiveValue, Outcome } from '../../storage/operations/outcome.ts';
 import type { ModuleTypeName } from '../../storage/records/value-type.ts';
@@ -134,12 +135,14 @@ export interface DatasetKeys extends KeyAccess {
    */
   put(key: Buffer, value: Uint8Array, expiry: number | 'keep'): void;
   /**
-   * Increments a counter, unless its value is not a short integer (`parseShortInteger`). This takes half the time of
-   * `write`.
+   * Increments a counter, unless its value is not a short integer (`parseShortInteger`). This is faster than
+   * `increment`.
    *
    * @returns the sum; undefined if nothing has changed.
    */
   addShort(key: Buffer, amount: number): number | undefined;
+  /** Any other increment. It changes nothing if it returns an error. @throws CommandError for another type. */
+  increment(key: Buffer, increment: Increment): Sum;
   /** Overwrites bytes at an offset, padding with zeros if needed. Keeps the expiry. @returns the new length. */
   writeInto(key: Buffer, offset: number, bytes: Uint8Array): number;
   /** @param event defaults to `del`. @returns whether the key had a live value. */
