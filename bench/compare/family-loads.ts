@@ -9,7 +9,7 @@ const LARGE_ELEMENTS = 10_000;
 const ELEMENTS_PER_FILL = 100;
 const LONG_STRING = Array.from({ length: 20_000 }, (_, i) => (7 * i).toString(36).padStart(5, '0')).join('');
 
-/** A command in which `K` stands for one of many small keys, and `#` for a number below `LARGE_ELEMENTS`. */
+/** A command in which `K` stands for one of many small keys, and `#` for its number. */
 type Line = string;
 /** The command that adds these elements to a key. */
 type Add = (key: string, elements: readonly number[]) => readonly string[];
@@ -49,15 +49,15 @@ function small(fill: Add | Line, ...lines: Line[]): PairedLoad {
 }
 
 /** On the keys `a` and `b`. Collections share half of their elements. */
-function large(fill: Add | Commands, ...lines: Line[]): PairedLoad {
+function large(fill: Add | Commands, line: Line): PairedLoad {
   const fills = LARGE_ELEMENTS / ELEMENTS_PER_FILL;
   const fillOf = (addTo: Add, i: number): readonly string[] =>
     addTo(i < fills ? 'a' : 'b', range(ELEMENTS_PER_FILL * (i < fills ? i : i - fills / 2), ELEMENTS_PER_FILL));
   const set: CommandSet = {
     fill: typeof fill === 'function' ? { count: 2 * fills, at: i => fillOf(fill, i) } : fill,
-    commands: commandsOf(lines, 100),
+    commands: commandsOf([line], 100),
   };
-  return commandLoad(set, { pipeline: lines.length, connections: 2 });
+  return { ...commandLoad(set, { connections: 10 }), operationsPerTurn: 20 };
 }
 
 const LONG_STRINGS = commandsOf(['SET a LONG', 'SET b LONG'], 1);
@@ -85,7 +85,7 @@ export const FAMILY_LOADS = {
   keys: {
     EXPIRE: small(ADD.string, 'EXPIRE K 1000'),
     'SET and DEL': small(ADD.string, 'DEL K', 'SET K 1234567'),
-    'SCAN of 10': small(ADD.string, 'SCAN 0'),
+    'SCAN of 1,000': large(commandsOf(['SET K 1234567'], SMALL_KEYS), 'SCAN 0 COUNT 1000'),
     'COPY of a hash of 10,000': large(ADD.hash, 'COPY a c REPLACE'),
     'DUMP of a hash of 10,000': large(ADD.hash, 'DUMP a'),
     'SORT of 10,000': large(ADD.list, 'SORT_RO a LIMIT 0 10'),
@@ -117,12 +117,10 @@ export const FAMILY_LOADS = {
   },
   streams: {
     'XADD with MAXLEN 10': small('XADD K * field value', 'XADD K MAXLEN 10 * field value'),
-    'XADD, XREADGROUP and XAUTOCLAIM': small(
+    'XADD and XREADGROUP': small(
       'XGROUP CREATE K group 0 MKSTREAM',
       'XADD K MAXLEN 1 * field value',
-      'XREADGROUP GROUP group consumer STREAMS K >',
-      'XAUTOCLAIM K group consumer 0 0',
-      'XLEN K',
+      'XREADGROUP GROUP group consumer NOACK STREAMS K >',
     ),
     'XRANGE of 1,000': large(LONG_STREAM, 'XRANGE a - + COUNT 1000'),
   },

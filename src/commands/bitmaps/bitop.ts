@@ -50,6 +50,7 @@ function isComparison(operation: Operation): boolean {
 
 /** The cost of one block, in the steps of `countSteps`. */
 const COST_OF_BLOCK = 50;
+const WORDS_PER_STEP = BYTES_PER_STEP / 4;
 
 /** Stores the result, which is as long as the longest source. Shorter sources are padded with zeros. */
 function combine(
@@ -65,48 +66,54 @@ function combine(
   }
   requireString(keys, length);
   keys.memory.hold(length);
-  const result = Buffer.alloc(length);
+  const result = new Int32Array(Math.ceil(length / 4));
   // A comparison takes the union first, so its first source comes last.
   const ordered = isComparison(operation) ? sources.toReversed() : sources;
   const unionCount = isComparison(operation) ? sources.length - 1 : operation === 'not' ? 0 : 1;
-  const seen = new Uint8Array(operation === 'one' ? BYTES_PER_STEP : 0);
+  const seen = new Int32Array(operation === 'one' ? WORDS_PER_STEP : 0);
   // Block by block, applying all sources to each.
   const blocks = Math.ceil(length / BYTES_PER_STEP);
   const slice = (from: number, to: number): void => {
     keyspace.countSteps(COST_OF_BLOCK * (to - from));
     for (let i = from; i < to; i++) {
       const source = i % sources.length;
-      const start = Math.floor(i / sources.length) * BYTES_PER_STEP;
-      const block = result.subarray(start, start + BYTES_PER_STEP);
-      const bytes = ordered[source]!.subarray(start);
-      if (operation === 'one') keepUnique(block, bytes, source === 0 ? seen.fill(0) : seen);
-      else apply(source < unionCount ? 'or' : operation, block, bytes);
+      const start = Math.floor(i / sources.length) * WORDS_PER_STEP;
+      const block = result.subarray(start, start + WORDS_PER_STEP);
+      const words = wordsOf(ordered[source]!, start, block.length);
+      if (operation === 'one') keepUnique(block, words, source === 0 ? seen.fill(0) : seen);
+      else apply(source < unionCount ? 'or' : operation, block, words);
     }
   };
   keys.inSlices(blocks * sources.length, slice, () => {
-    keys.put(destination, result, NEVER);
+    keys.put(destination, Buffer.from(result.buffer, 0, length), NEVER);
     reply.integer(length);
   });
 }
 
-/** @param source may be longer or shorter than the block. */
-function apply(operation: Operation, block: Uint8Array, source: Uint8Array): void {
-  const common = Math.min(block.length, source.length);
-  if (operation === 'not') for (let i = 0; i < common; i++) block[i] = ~source[i]!;
-  else if (operation === 'or') for (let i = 0; i < common; i++) block[i]! |= source[i]!;
-  else if (operation === 'xor') for (let i = 0; i < common; i++) block[i]! ^= source[i]!;
-  else if (operation === 'diff1') for (let i = 0; i < common; i++) block[i]! &= ~source[i]!;
-  else {
-    if (operation === 'diff') for (let i = 0; i < common; i++) block[i] = source[i]! & ~block[i]!;
-    else for (let i = 0; i < common; i++) block[i]! &= source[i]!;
-    block.fill(0, common);
-  }
+const scratchBytes = new Uint8Array(BYTES_PER_STEP);
+const scratchWords = new Int32Array(scratchBytes.buffer);
+
+/** An aligned copy of `count` words of a source, padded with zeros. Valid until the next call. */
+function wordsOf(source: Uint8Array, start: number, count: number): Int32Array {
+  const bytes = source.subarray(4 * start, 4 * (start + count));
+  scratchBytes.set(bytes);
+  scratchBytes.fill(0, bytes.length, 4 * count);
+  return scratchWords;
+}
+
+function apply(operation: Operation, block: Int32Array, source: Int32Array): void {
+  const { length } = block;
+  if (operation === 'not') for (let i = 0; i < length; i++) block[i] = ~source[i]!;
+  else if (operation === 'or') for (let i = 0; i < length; i++) block[i]! |= source[i]!;
+  else if (operation === 'xor') for (let i = 0; i < length; i++) block[i]! ^= source[i]!;
+  else if (operation === 'diff') for (let i = 0; i < length; i++) block[i] = source[i]! & ~block[i]!;
+  else if (operation === 'diff1') for (let i = 0; i < length; i++) block[i]! &= ~source[i]!;
+  else for (let i = 0; i < length; i++) block[i]! &= source[i]!;
 }
 
 /** Leaves the bits in the block that exactly one source has had. @param seen the union of the earlier sources. */
-function keepUnique(block: Uint8Array, source: Uint8Array, seen: Uint8Array): void {
-  const common = Math.min(block.length, source.length);
-  for (let i = 0; i < common; i++) {
+function keepUnique(block: Int32Array, source: Int32Array, seen: Int32Array): void {
+  for (let i = 0; i < block.length; i++) {
     block[i] = (block[i]! & ~source[i]!) | (source[i]! & ~seen[i]!);
     seen[i]! |= source[i]!;
   }

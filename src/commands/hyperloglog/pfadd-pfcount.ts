@@ -74,14 +74,19 @@ const PFMERGE: DatasetCommand = {
     mergeAll(context, (registers, isOneDense) => {
       const merged = copyAt(keys, key) ?? HyperLogLog.empty();
       if (isOneDense) merged.makeDense();
-      const raised = [...registers.entries()].filter(([, value]) => value > 0);
-      for (const [index, value] of raised) merged.raise(index, value);
-      keyspace.countSteps(COST_OF_ADD * raised.length);
+      merged.raiseTo(registers);
+      keyspace.countSteps(COST_OF_ADD * countRaised(registers));
       keys.put(key, merged.invalidateAndGetBytes(), 'keep');
       reply.ok();
     });
   },
 };
+
+function countRaised(registers: Uint8Array): number {
+  let count = 0;
+  for (let i = 0; i < REGISTERS; i++) count += Math.min(registers[i]!, 1);
+  return count;
+}
 
 /** The time to merge one HyperLogLog, in steps of a time slice. */
 const STEPS_PER_MERGE = 20;

@@ -2,6 +2,7 @@ import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseDouble } from '../../protocol/redis/parse-double.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
+import { parseShortInteger } from '../../protocol/resp/int64.ts';
 import { WRONG_TYPE } from '../../storage/records/value-type.ts';
 import type { List, MemberSet, SortedSet } from '../../types/collections/interfaces.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
@@ -153,8 +154,7 @@ function compareBy(
       for (let i = from; i < to; i++) scores[i] = scoreOf(valueAt(i));
     };
     const compare: Compare = (a, b) => {
-      const [scoreA, scoreB] = [scores[a]!, scores[b]!];
-      if (scoreA !== scoreB) return scoreA < scoreB ? -1 : 1;
+      if (scores[a] !== scores[b]) return scores[a]! < scores[b]! ? -1 : 1;
       return elements.compare(a, b);
     };
     keys.inSlices(size, parseSlice, () => done(compare));
@@ -177,6 +177,8 @@ const MIN_NORMAL = 2 ** -1022;
 /** @throws CommandError */
 function scoreOf(value: Uint8Array | undefined): number {
   if (value === undefined) return 0;
+  const integer = parseShortInteger(value);
+  if (integer !== undefined) return integer;
   // Like a C string, the value ends at the first NUL.
   const nul = value.indexOf(0);
   const length = nul < 0 ? value.length : nul;

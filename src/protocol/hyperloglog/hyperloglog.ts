@@ -113,6 +113,16 @@ export class HyperLogLog {
     if (first !== REGISTERS || at !== bytes.length) throw new CommandError(CORRUPTED);
   }
 
+  /** Like `raise` for each register, in order. */
+  raiseTo(registers: Uint8Array): void {
+    let index = 0;
+    for (; index < REGISTERS && !this.isDense; index++) if (registers[index]! > 0) this.raise(index, registers[index]!);
+    if (index === REGISTERS) return;
+    const merged = registers.slice();
+    raiseByDense(merged, this.#bytes);
+    denseOf(merged).copy(this.#bytes, HEADER_BYTES, HEADER_BYTES);
+  }
+
   makeDense(): void {
     if (this.isDense) return;
     const registers = new Uint8Array(REGISTERS);

@@ -19,6 +19,21 @@ describe('A HyperLogLog', () => {
     expect(Math.abs(countOf(withElements(count)) - count)).toBeLessThanOrEqual(0.02 * count);
   });
 
+  it.each([
+    [0, 100],
+    [500, 1_200],
+    [500, 3_000],
+    [3_000, 100],
+  ])('of %i elements gets the same bytes from the registers of %i at once as one by one', (held, added) => {
+    const registers = new Uint8Array(REGISTERS);
+    withElements(added).raiseAll(registers);
+    registers.reverse();
+    const [atOnce, oneByOne] = [withElements(held), withElements(held)];
+    atOnce.raiseTo(registers);
+    for (const [index, value] of registers.entries()) if (value > 0) oneByOne.raise(index, value);
+    expect(atOnce.invalidateAndGetBytes()).toEqual(oneByOne.invalidateAndGetBytes());
+  });
+
   it('has the same registers in both encodings', () => {
     const dense = HyperLogLog.empty();
     dense.makeDense();
