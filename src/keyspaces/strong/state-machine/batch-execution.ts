@@ -114,14 +114,14 @@ export class BatchExecution {
     const resolved = commandsOf(request);
     const lengths: number[] = [];
     let hasErrors = false;
-    // The `isReadOnly` for which the runner is set up, if the next command can share that.
-    let isSetUpForRead: boolean | undefined;
+    // What the runner is set up for, if the next command can share that.
+    let setUp: 'none' | 'read' | 'write' = 'none';
     const areScripts = commands.length > 1 && isScriptRun(request);
     if (!areScripts) this.#runner.checkMemory(request);
     for (let c = 0; c < commands.length && this.#hasTurn(position); c++) {
       const command = resolved[c];
       if (feeds.recorder.pendingBytes > 0 && feeds.areDueBefore(command, commands[c]!)) {
-        isSetUpForRead = undefined;
+        setUp = 'none';
         yield* this.#runner.publishEvents();
       }
       if (areScripts) this.#beginScript(scriptOf(request, c));
@@ -131,10 +131,11 @@ export class BatchExecution {
       // Other replicas skip reads, except scripts: these count towards the budget, and may be new to the cache.
       if (isReadOnly && !mode.isReplying && !command?.isOnScripts) continue;
       const replyStart = reply.byteLength;
-      if (isSetUpForRead === isReadOnly) this.#runner.continueRun(position, c);
+      const needed = isReadOnly ? 'read' : 'write';
+      if (setUp === needed) this.#runner.continueRun(position, c);
       else this.#runner.beginRequest(request, isReadOnly, position, c);
       const rest = this.#call(command, commands[c]!, isReadOnly);
-      isSetUpForRead = areScripts || rest !== undefined ? undefined : isReadOnly;
+      setUp = areScripts || rest !== undefined ? 'none' : needed;
       if (rest !== undefined) yield* rest;
       if (commands.length === 1) return;
       if (areScripts && c + 1 < commands.length) this.#budget.chargeRequest(request, position);
