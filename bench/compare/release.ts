@@ -7,6 +7,8 @@ import type { Comparison } from './comparison.ts';
 import { cellsOf, headingsOf, ratioOf, reported } from './paired-cells.ts';
 
 const MAX_RATIO = 1.05;
+/** Code that runs once per log entry takes longer to be optimized, and the disks have checkpoints. */
+const CLUSTER_SECONDS_FACTOR = 4;
 
 const { SET, GET, HSET, LPUSH } = COMMAND_SETS;
 const PIPELINED = { pipeline: 16 };
@@ -30,7 +32,8 @@ export async function compareWithRelease(comparison: Comparison): Promise<string
   const rows: string[][] = [];
   for (const [title, load, nodes = 1] of LOADS) {
     const starts = builds.map(build => () => startServers(build, nodes, nodes === 1 ? 'memory' : 'disk'));
-    const [ours, theirs] = await measurePaired(starts, load, comparison);
+    const seconds = comparison.seconds * (nodes === 1 ? 1 : CLUSTER_SECONDS_FACTOR);
+    const [ours, theirs] = await measurePaired(starts, load, { ...comparison, seconds });
     const isDearer = ratioOf(ours!, theirs!).ratio > MAX_RATIO;
     if (isDearer) process.exitCode = 1;
     rows.push(reported([title, ...cellsOf(ours!, theirs!), isDearer ? `above ${MAX_RATIO}` : '']));

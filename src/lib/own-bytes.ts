@@ -43,6 +43,11 @@ export function free({ buffer }: Uint8Array<ArrayBuffer>): void {
   buffer.transfer(0);
 }
 
+/** At a thread's first `free`, V8 discards all optimized code that uses buffers. Call this before there is any. */
+export function expectFrees(): void {
+  free(new Uint8Array(1));
+}
+
 export const NO_BYTES: Buffer = Buffer.alloc(0);
 
 /** The class that `subarray` instantiates. Unlike `Buffer` itself, it takes the arguments of a typed array. */

@@ -2,6 +2,7 @@ import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { assert } from '../../lib/assert.ts';
 import { Histogram } from '../../lib/histogram.ts';
+import { expectFrees } from '../../lib/own-bytes.ts';
 import type {
   Disk,
   DiskDone,
@@ -150,6 +151,7 @@ export class FileDisk implements Disk {
 
   /** Opens the store in the directory `path`, or creates it. */
   static async open(path: string, onChecked?: OnProgress): Promise<FileDisk | DiskFailure> {
+    expectFrees();
     const thread = await DiskThread.open(path, onChecked);
     if (!(thread instanceof DiskThread)) return thread;
     const onFailure: (() => void)[] = [];
