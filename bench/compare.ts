@@ -28,7 +28,7 @@ const PAIRED_SECONDS = 10;
 
 /** The title, the measurement, and the default of `--seconds` unless that is 1. */
 const PARTS = {
-  release: ['CPU time per operation; fails if one is over 5 % dearer', compareWithRelease, PAIRED_SECONDS],
+  release: ['CPU time per operation; fails if one is over 5 % dearer', compareWithRelease],
   pipeline: ['CPU time per command on one node in memory, pipeline 16', comparePipelines, PAIRED_SECONDS],
   families: ['CPU time per command of each family on one node in memory', compareFamilies, 2],
   ring: ['CPU time per command of three nodes in memory, through one of them', compareRings, PAIRED_SECONDS],

@@ -25,6 +25,8 @@ export interface Clients {
 /** What clients send to the first server of each build. */
 export interface PairedLoad {
   readonly operationsPerTurn: number;
+  /** Prolongs the warm-up and the measurement on a slow machine: V8 optimizes after numbers of calls, not after a time. */
+  readonly minOperations?: number;
   connect(server: Pick<ServerProcess, 'port' | 'password'>): Promise<Clients>;
 }
 
@@ -106,9 +108,9 @@ async function measureLoad(
 ): Promise<readonly Cost[]> {
   const sides: Side[] = [];
   for (const contestant of contestants) sides.push({ contestant, clients: await load.connect(contestant.servers[0]!) });
-  await takeTurns(sides, load.operationsPerTurn, seconds);
+  await takeTurns(sides, load, seconds);
   const before = sides.map(cpuOf);
-  const operations = await takeTurns(sides, load.operationsPerTurn, seconds);
+  const operations = await takeTurns(sides, load, seconds);
   const costs = sides.map(cpuOf).map((after, i) => ({
     allThreads: (after.allThreads - before[i]!.allThreads) / operations,
     mainThreads: (after.mainThreads - before[i]!.mainThreads) / operations,
@@ -130,11 +132,12 @@ function signal({ contestant }: Side, name: NodeJS.Signals): void {
  *
  * @returns the number of operations that each side has run.
  */
-async function takeTurns(sides: readonly Side[], perTurn: number, seconds: number): Promise<number> {
+async function takeTurns(sides: readonly Side[], load: PairedLoad, seconds: number): Promise<number> {
+  const { operationsPerTurn: perTurn, minOperations = 0 } = load;
   const areClusters = sides.some(({ contestant }) => contestant.servers.length > 1);
   const endMs = performance.now() + 1_000 * seconds;
   let operations = 0;
-  for (; performance.now() < endMs; operations += perTurn) {
+  for (; performance.now() < endMs || operations < minOperations; operations += perTurn) {
     if (areClusters) await Promise.all(sides.map(({ clients }) => clients.run(perTurn)));
     else
       for (const side of sides) {
