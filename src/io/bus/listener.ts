@@ -7,6 +7,7 @@ import type { TlsAcceptor } from '../tls/tls-acceptor.ts';
 import type { HandshakeOptions } from './handshake.ts';
 import { Incoming, type IncomingHost } from './incoming.ts';
 import type { BusLimits } from './limits.ts';
+import { ReadPacer } from './read-pacer.ts';
 
 export interface ListenerHost {
   readonly limits: BusLimits;
@@ -36,6 +37,7 @@ interface HalfOpen {
  */
 export class Listener implements IncomingHost {
   readonly limits: BusLimits;
+  readonly pacer = new ReadPacer();
   readonly #host: ListenerHost;
   readonly #server: Server;
   /** In order of arrival. */

@@ -25,7 +25,8 @@ export function startTicking(beforeEach: (nowMs: number, lagMs: number) => void,
     lastMs = nowMs;
     if (lagMs >= REPORTED_LAG_MS) node.observeLag(lagMs);
     beforeEach(nowMs, lagMs);
-    // Deferred past socket I/O, so that responses received during a stall are read before the tick checks timeouts.
+    // Deferred past socket I/O, so that what has arrived during a stall is read, as far as `ReadPacer` allows, before
+    // the tick checks timeouts.
     setImmediate(() => node.tick());
   }
 }

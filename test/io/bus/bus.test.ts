@@ -50,24 +50,29 @@ describe('two buses', () => {
     expect(received.map(({ message }, i) => message.subarray(4).equals(long[i]!))).toEqual([true, true, true]);
   });
 
-  test('read a backlog of expensive messages over many iterations of the event loop, in order', async () => {
-    const [COUNT, BYTES, COST_MS] = [2_000, 8_192, 1];
+  // A read has eight messages. Those that the stream has buffered are delivered in the same iteration.
+  test.for([
+    { othersMs: 0, least: 8, most: 40 },
+    { othersMs: 100, least: 100, most: 160 },
+  ])('read a backlog in order, with a share of each iteration, whose other work takes $othersMs ms', async expected => {
+    const [COUNT, BYTES] = [2_000, 8_192];
     const numbers: number[] = [];
-    const realNow = performance.now.bind(performance);
-    vi.spyOn(performance, 'now').mockImplementation(() => realNow() + COST_MS * numbers.length);
     const onMessage = (_from: string, message: Buffer): void => void numbers.push(message.readUInt16BE());
     const [a, b] = [await startBus({ name: 'a' }), await startBus({ name: 'b', onMessage })];
     await join(a, b);
+    let otherWorkMs = performance.now();
+    // Each message takes a millisecond.
+    vi.spyOn(performance, 'now').mockImplementation(() => otherWorkMs + numbers.length);
     for (let i = 0; i < COUNT; i++) a.bus.send('b', Buffer.from([i >> 8, i & 0xff]), Buffer.alloc(BYTES));
     let mostAtOnce = 0;
-    while (numbers.length < COUNT) {
-      const before = numbers.length;
+    for (let before = 0; before < COUNT; before = numbers.length) {
       await nextIteration();
+      if (numbers.length > before) otherWorkMs += expected.othersMs;
       mostAtOnce = Math.max(mostAtOnce, numbers.length - before);
     }
     expect(numbers).toEqual([...Array(COUNT).keys()]);
-    // A read has eight of them. Those that the stream had buffered are delivered in the same iteration.
-    expect(mostAtOnce).toBeLessThanOrEqual(40);
+    expect(mostAtOnce).toBeGreaterThanOrEqual(expected.least);
+    expect(mostAtOnce).toBeLessThanOrEqual(expected.most);
   });
 
   test('let small messages overtake a large one, but not one of sendOrdered', async () => {
