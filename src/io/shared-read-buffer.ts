@@ -4,14 +4,10 @@ import { ByteArena } from '../lib/byte-arena.ts';
 
 /** The size of one read in Node.js. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(65_536);
-/** Chunks share blocks of this size. */
-const BLOCK_BYTES = 65_536;
-/** A blocked client keeps the block of its command in memory. Such a command is short, and gets a smaller block. */
-const SHORT_BLOCK_BYTES = 8_192;
-const MAX_SHORT_BYTES = 512;
+/** Small chunks share blocks of this size. A client that is blocked, or in a transaction, keeps those of its commands. */
+const BLOCK_BYTES = 8192;
 
 const chunks = new ByteArena();
-const shortChunks = new ByteArena();
 
 /** Undocumented internals of a Node.js socket. */
 interface Internals {
@@ -78,8 +74,7 @@ class BufferingSocket extends Socket {
 }
 
 function copyOfRead(bytes: number): Buffer {
-  const chunk =
-    bytes <= MAX_SHORT_BYTES ? shortChunks.allocate(bytes, SHORT_BLOCK_BYTES) : chunks.allocate(bytes, BLOCK_BYTES);
+  const chunk = chunks.allocate(bytes, BLOCK_BYTES);
   READ_BUFFER.copy(chunk, 0, 0, bytes);
   return chunk;
 }

@@ -28,6 +28,13 @@ it('works with this version of Node.js: a small chunk is a part of a block', asy
   expect(socket.remotePort).toBe(client.localPort);
 });
 
+it.for([600, 3_000, 9_000])('lets a chunk of %i bytes keep little other memory alive', async bytes => {
+  const { client, socket } = await connection();
+  client.write(Buffer.alloc(bytes));
+  const [chunk]: Buffer[] = await once(socket, 'data');
+  expect(chunk!.buffer.byteLength).toBeLessThanOrEqual(Math.max(8192, bytes));
+});
+
 it('leaves chunks unchanged while this and other connections keep reading', async () => {
   const connections = await Promise.all([connection(), connection()]);
   const exchanges = connections.map(async ({ client, socket }) => {
