@@ -1,7 +1,6 @@
 import type { ReplicaCount } from '../../lib/replica-count.ts';
 import type { Login, User } from '../acl/users.ts';
 import type { Origin, Subscriptions } from '../pubsub/subscriptions.ts';
-import type { RegisteredCommand } from './registered-command.ts';
 
 /** The state of a connection, which outlives its commands. */
 export interface Connection {
@@ -87,8 +86,6 @@ export type Consistency = ReplicaCount;
 /** A transaction between MULTI and EXEC. */
 export interface Transaction {
   readonly commands: (readonly Buffer[])[];
-  /** The entry of the command table for each of `commands`. */
-  readonly resolved: RegisteredCommand[];
   /** The memory used by the queued commands. */
   bytes: number;
   /** Whether no queued command writes or publishes. */

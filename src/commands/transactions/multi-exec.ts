@@ -16,6 +16,12 @@ import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
  * node then runs the rest. Elsewhere it is atomic on each of its slots (`node/sessions/multi-plan.ts`).
  */
 
+/** Every transaction is one. Its type is here, because the types of commands depend on that of a connection. */
+export interface QueuedTransaction extends Transaction {
+  /** The entry of the command table for each of `commands`. */
+  readonly resolved: RegisteredCommand[];
+}
+
 /** Redis's text. Client libraries then report the error of the first rejected command. */
 const ABORTED = 'EXECABORT Transaction discarded because of previous errors.';
 
@@ -51,7 +57,7 @@ const MULTI: ConnectionCommand<ClusterPort> = {
     if (connection.transaction !== undefined) return reply.error('ERR MULTI calls can not be nested');
     const isBootstrapped = server.membership.cluster !== undefined;
     // A client pipelines the whole transaction without waiting for this reply, so it must begin in any case.
-    connection.transaction = {
+    const transaction: QueuedTransaction = {
       commands: [],
       resolved: [],
       bytes: 0,
@@ -63,6 +69,7 @@ const MULTI: ConnectionCommand<ClusterPort> = {
       isOnIndexes: false,
       db: connection.db,
     };
+    connection.transaction = transaction;
     if (isBootstrapped) reply.ok();
     else reply.error(notBootstrapped(server.membership));
   },
@@ -148,7 +155,7 @@ export function queueCommand(
 ): boolean {
   if (NOT_QUEUED.has(command.fullName)) return false;
   const { args, connection, reply } = context;
-  const transaction = connection.transaction!;
+  const transaction = connection.transaction as QueuedTransaction;
   let bytes = 0;
   for (let i = 0; i < args.length; i++) bytes += ARGUMENT_BYTES + args[i]!.length;
   transaction.bytes += bytes;

@@ -1,5 +1,6 @@
 import type { Login, User } from '../../commands/acl/users.ts';
-import type { Connection, TrackingState, Transaction } from '../../commands/core/connection.ts';
+import type { Connection, TrackingState } from '../../commands/core/connection.ts';
+import type { QueuedTransaction } from '../../commands/transactions/multi-exec.ts';
 import type { BlockedRequest } from '../../keyspaces/strong-request.ts';
 import type { KeyspaceDirectory } from './observed-versions.ts';
 import type { ReplyQueue } from './reply-queue.ts';
@@ -48,7 +49,7 @@ export class ClientConnection implements Connection {
   noEvict = false;
   noTouch = false;
   isReadOnly = false;
-  transaction: Transaction | undefined;
+  transaction: QueuedTransaction | undefined;
   subscriptions: SessionSubscriptions | undefined;
   blocked: BlockedRequest | undefined;
   tracking: TrackingState | undefined;

@@ -1,7 +1,7 @@
-import type { Transaction } from '../../commands/core/connection.ts';
 import type { CommandContext } from '../../commands/core/context.ts';
 import { redact } from '../../commands/core/redaction.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import type { QueuedTransaction } from '../../commands/transactions/multi-exec.ts';
 import type { ClientConnection } from './client-connection.ts';
 import type { CommandLatency } from './command-latencies.ts';
 import type { ReplyTimer } from './reply-queue.ts';
@@ -12,7 +12,7 @@ interface RecordedSession {
   readonly context: Pick<CommandContext, 'args' | 'isInExec'>;
 }
 
-const NONE: Pick<Transaction, 'commands' | 'resolved'> = { commands: [], resolved: [] };
+const NONE: Pick<QueuedTransaction, 'commands' | 'resolved'> = { commands: [], resolved: [] };
 
 /** Reports a connection's commands to the statistics, `SLOWLOG`, `MONITOR`, client tracking and the log. */
 export class CommandRecorder implements ReplyTimer {

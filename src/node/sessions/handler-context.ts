@@ -1,7 +1,7 @@
 import { keyspaceOf } from '../../commands/connection/keyspace-of-connection.ts';
-import type { Transaction } from '../../commands/core/connection.ts';
 import type { CommandContext, KeyspaceAccess } from '../../commands/core/context.ts';
 import type { Server } from '../../commands/core/server.ts';
+import type { QueuedTransaction } from '../../commands/transactions/multi-exec.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { ClientConnection } from './client-connection.ts';
 import { QueuedCommands } from './queued-commands.ts';
@@ -85,7 +85,7 @@ export class HandlerContext implements CommandContext {
     this.exec = QueuedCommands.of(this.#parts.transactions.stepsOfMulti(commands));
   }
 
-  runSplit(transaction: Transaction): void {
+  runSplit(transaction: QueuedTransaction): void {
     const { commands } = transaction;
     const split = new SplitTransaction(transaction);
     if (split.replicated.commands.length === 0 && !this.#parts.strong.isWatching) return this.runQueued(commands);

@@ -1,8 +1,8 @@
-import type { Transaction } from '../../commands/core/connection.ts';
+import type { QueuedTransaction } from '../../commands/transactions/multi-exec.ts';
 import { elementsIn } from '../../protocol/resp/encoded-reply.ts';
 import type { Step } from './queued-commands.ts';
 
-type Calls = Pick<Transaction, 'commands' | 'resolved'>;
+type Calls = Pick<QueuedTransaction, 'commands' | 'resolved'>;
 
 /**
  * An atomic transaction with commands that need the client's node. The replicas run the other commands first, as one

@@ -6,6 +6,7 @@ import { WATCHED_ELSEWHERE } from '../../commands/core/errors.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { Server } from '../../commands/core/server.ts';
 import { isOnScripts, knownCommand } from '../../commands/execution/command-lookup.ts';
+import type { QueuedTransaction } from '../../commands/transactions/multi-exec.ts';
 import type { StrongDatabase } from '../../keyspaces/database.ts';
 import { internalRequest } from '../../keyspaces/strong/requests/internal-request.ts';
 import {
@@ -40,8 +41,6 @@ import { IndexWait } from './index-wait.ts';
 import type { ReplyQueue } from './reply-queue.ts';
 
 type StrongServer = Pick<Server, 'renames' | 'clusterEnabled' | 'clusterView' | 'membership' | 'setting' | 'wallMs'>;
-
-type ReplicatedTransaction = Pick<Transaction, 'commands' | 'resolved' | 'isRead' | 'mayGrow' | 'isOnIndexes'>;
 
 interface Watched {
   readonly database: StrongDatabase;
@@ -284,7 +283,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   }
 
   /** Submits a transaction as one request. With a `remainder`, a successful reply is only the header of the array. */
-  transact({ commands, resolved, isRead, mayGrow, isOnIndexes }: ReplicatedTransaction, remainder?: Remainder): void {
+  transact({ commands, resolved, isRead, mayGrow, isOnIndexes }: QueuedTransaction, remainder?: Remainder): void {
     const watched = this.#watched;
     const waitError = this.#indexWait?.error;
     // The client's later commands would be just as late.

@@ -45,6 +45,11 @@ it('WATCH accepts 300,000 keys', () => {
     isRead: true,
     mayGrow: false,
     isOnIndexes: false,
+    bytes: 0,
+    isAborted: false,
+    isAtomic: true,
+    hasNodeCommands: false,
+    db: 3,
   });
   expect(requests.at(-1)!.watched).toHaveLength(300_000);
   expect(output()).toMatch(/^\+OK\r\n/);
