@@ -8,15 +8,13 @@ import { until } from '../support/until.ts';
 import { DEPLOYMENTS, httpPortOf, OLD_RELEASE, UpgradingCluster } from './upgrading-cluster.ts';
 import { Writers } from './writers.ts';
 
-const CASES = [
+/** `default-settings.test.ts` upgrades `coterie start` at every commit. */
+const CASES = [{ name: 'coterie server', nonVoter: 'last', shards: 1 }] as const;
+
+const LONG_CASES = [
   { name: 'coterie start on disk', nonVoter: 'first', shards: 2 },
-  { name: 'coterie server', nonVoter: 'last', shards: 1 },
+  { name: 'coterie start in memory', nonVoter: 'last', shards: 1 },
 ] as const;
-
-const LONG_CASES = [{ name: 'coterie start in memory', nonVoter: 'last', shards: 1 }] as const;
-
-/** The upgrade with shards has the most steps, and each write that is made meanwhile is finally read at every node. */
-const LONG_PAUSE_MS = 600;
 
 /** Every node knows the version of every other one, and its console finds the cluster healthy. */
 async function expectConsoles(upgrading: UpgradingCluster): Promise<void> {
@@ -84,7 +82,7 @@ describe('A rolling upgrade and a resharding lose no acknowledged write', { time
       };
       await upgrading.start();
       if (shards > 1) await reshard(shards);
-      writers = new Writers(upgrading.cluster, deployment, shards > 1 && !isLong ? LONG_PAUSE_MS : undefined);
+      writers = new Writers(upgrading.cluster, deployment);
       await writers.untilProgress();
       await fillLog(upgrading);
 

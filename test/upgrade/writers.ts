@@ -20,6 +20,7 @@ interface Write {
 type Kind = (id: string, n: number) => Write;
 
 const FAR_MS = 4_102_444_800_000;
+/** Between two rounds of a writer's commands. */
 const PAUSE_MS = 200;
 
 /** What a client may get while a node restarts. The write may or may not have had its effect. */
@@ -117,7 +118,6 @@ export class Writers {
   readonly unexpectedErrors = new Set<string>();
   readonly #cluster: TestCluster;
   readonly #strongDbs: Deployment['strongDbs'];
-  readonly #pauseMs: number;
   readonly #ledgers: ReadonlyMap<number, Ledger>;
   readonly #popped: PoppedJobs;
   /** The number of acknowledged commands, by client. */
@@ -126,9 +126,7 @@ export class Writers {
   #isStopped = false;
   #isUpgraded = false;
 
-  /** @param pauseMs between two rounds of a writer's commands. */
-  constructor(cluster: TestCluster, { leaderlessDbs, strongDbs, redelivers }: Deployment, pauseMs = PAUSE_MS) {
-    this.#pauseMs = pauseMs;
+  constructor(cluster: TestCluster, { leaderlessDbs, strongDbs, redelivers }: Deployment) {
     this.#cluster = cluster;
     this.#strongDbs = strongDbs;
     this.#ledgers = new Map([...leaderlessDbs, ...strongDbs].map(db => [db, new Ledger()]));
@@ -218,7 +216,7 @@ export class Writers {
         isStrong && pairIncrements.count(succeeds(client.eval(INCREMENT_PAIR, 2, ...PAIR))),
         db === this.#strongDbs[0] && succeeds(this.#popped.push(client, `${name}:${n}`)),
       ]);
-      await pause(this.#pauseMs);
+      await pause(PAUSE_MS);
     }
   }
 
