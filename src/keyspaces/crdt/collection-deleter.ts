@@ -15,6 +15,8 @@ import { sizeOfSpans, type Write } from './write-order.ts';
 
 /** The tombstones that a key's deleter writes at a time, also with the register of more than `MAX_FIELDS` fields. */
 const TOMBSTONES_PER_STEP = 500;
+/** Steps start small and grow, because each replica runs the first ones in code that V8 has yet to optimize. */
+const [FIRST_STEP, STEP_GROWTH] = [100, 10];
 
 /** What writing to a collection needs to know of its replica. */
 export interface WriterHost {
@@ -41,6 +43,8 @@ export class CollectionDeleter {
   readonly #host: WriterHost | undefined;
   /** The keys whose tombstones this process may owe, by `keyName`. */
   readonly #owing = new Map<string, ChangedFields>();
+  /** The tombstones of the next step. */
+  #step = FIRST_STEP;
 
   /** @param host undefined for a store that is only read. */
   constructor(records: FieldRecords, host: WriterHost | undefined) {
@@ -122,9 +126,10 @@ export class CollectionDeleter {
       if (corrections.push(...ofField) >= TOMBSTONES_PER_STEP) break;
     }
     if (corrections.length > 0) return corrections;
-    const dead = this.#records.expiredOf(key, 0).take(TOMBSTONES_PER_STEP);
+    const dead = this.#records.expiredOf(key, 0).take(this.#step);
     const changes = Array.from(dead, ({ name }) => deletionOf(fieldKeyOf(key, name)));
     if (changes.length === 0) this.#owing.delete(keyName(key));
+    this.#step = this.#owing.size === 0 ? FIRST_STEP : Math.min(this.#step + STEP_GROWTH, TOMBSTONES_PER_STEP);
     return changes;
   }
 
