@@ -3,7 +3,7 @@ import { Transactions } from '../../../src/keyspaces/transactions/transactions.t
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { defaultNodes } from '../../keyspaces/transactions/transaction-nodes.ts';
-import { SLOW } from '../../support/long.ts';
+import { LONG_ONLY, SLOW } from '../../support/long.ts';
 
 /** Each kind of value has its own keys: S for strings, H for HyperLogLogs and Z for sorted sets. N is a small number. */
 const COMMANDS =
@@ -30,7 +30,7 @@ describe.each([0, 1, 2])('a command on several slots in database %i', db => {
     }
   });
 
-  it('takes 100,000 elements', SLOW, () => {
+  it('takes 100,000 elements', db === 0 ? SLOW : LONG_ONLY, () => {
     const client = defaultNodes().at('n1', db);
     const keys = Array.from({ length: 10 }, (_, i) => `k${i}`);
     for (const key of keys) client.call(`ZADD ${key} ${Array.from({ length: 10_000 }, (_, i) => `1 ${i}`).join(' ')}`);
