@@ -13,7 +13,7 @@ import { observedDeletion } from './observed-fields.ts';
 import { deletionOf, type RecordChange, writeOf } from './record-changes.ts';
 import { sizeOfSpans, type Write } from './write-order.ts';
 
-/** The tombstones that a key's deleter writes at a time, also with the register of more than `MAX_FIELDS` fields. */
+/** The most tombstones that a key's deleter writes at a time, also with the register of more than `MAX_FIELDS` fields. */
 const TOMBSTONES_PER_STEP = 500;
 /** Steps start small and grow, because each replica runs the first ones in code that V8 has yet to optimize. */
 const [FIRST_STEP, STEP_GROWTH] = [100, 10];

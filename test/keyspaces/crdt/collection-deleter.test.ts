@@ -34,6 +34,24 @@ function holdTombstones(): () => void {
   };
 }
 
+it('the steps of owed tombstones start small for each deletion, and grow', () => {
+  const nodes = new CrdtNodes(3, { orderedFields: FIELDS });
+  const steps: number[] = [];
+  const { owedChangesOf } = CollectionDeleter.prototype;
+  plant(CollectionDeleter.prototype, 'owedChangesOf', {
+    value(this: CollectionDeleter, key: Buffer) {
+      const changes = owedChangesOf.call(this, key);
+      if (changes.length > 0) steps.push(changes.length);
+      return changes;
+    },
+  });
+  for (const line of [`HSET a ${pairs(330)}`, `HSET b ${pairs(210)}`, 'DEL a', 'DEL b']) {
+    nodes.client('n1', 'SELECT 0', line);
+    nodes.advance(1_000);
+  }
+  expect(steps).toEqual([100, 110, 120, 100, 110]);
+});
+
 describe.each([0, 1, 2])('the deletion of a large collection in database %i', db => {
   it.each([
     ['DEL h', '+none', ':0'],
