@@ -437,8 +437,10 @@ export class CommandKeys implements DatasetKeys {
     const found = this.find(key);
     const applied = conditionHolds(mutation, found);
     const before = mutation.returnBefore ? found && DetachedValue.copyOf(found, true) : undefined;
-    if (applied) this.#apply(key, found === undefined ? resolveExpiry(mutation, found) : mutation);
-    if (applied) this.#notifyOf(key, mutation, found === undefined);
+    if (applied) {
+      this.#apply(key, found === undefined ? resolveExpiry(mutation, found) : mutation);
+      this.#notifyOf(key, mutation, found === undefined);
+    }
     if (before === undefined) return applied ? APPLIED : NOT_APPLIED;
     return { status: 'written', applied, before };
   }

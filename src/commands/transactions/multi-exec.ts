@@ -16,7 +16,7 @@ import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
  * node then runs the rest. Elsewhere it is atomic on each of its slots (`node/sessions/multi-plan.ts`).
  */
 
-/** Every transaction is one. Its type is here, because the types of commands depend on that of a connection. */
+/** What `MULTI` creates. In `connection.ts`, the type `RegisteredCommand` would make an import cycle. */
 export interface QueuedTransaction extends Transaction {
   /** The entry of the command table for each of `commands`. */
   readonly resolved: RegisteredCommand[];
