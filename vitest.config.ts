@@ -61,6 +61,7 @@ export default defineConfig({
     reporters: ['./test/support/suite-reporter.ts', './test/support/missing-tools.ts'],
     tags: [
       { name: 'slow', description: 'In test:slow instead of npm test. See test/support/long.ts.' },
+      { name: 'heavy', description: 'With slow: in test:heavy instead of test:slow.' },
       { name: 'release', description: 'Only in a suite of test:release.' },
     ],
     maxWorkers: MAX_WORKERS,

@@ -1,6 +1,6 @@
 import { describe, expect, inject, it } from 'vitest';
 import { hasRedis72 } from '../commands/redis-process.ts';
-import { SLOW } from '../support/long.ts';
+import { HEAVY, SLOW } from '../support/long.ts';
 import { type FaultName, faultsFor } from './faults.ts';
 import { CLOCK_STEPPED, describeLayout, layoutOf, runRound } from './round.ts';
 
@@ -20,7 +20,7 @@ const OPTIONS = { timeout: TIMEOUT_MS, retry: { count: 1, condition: new RegExp(
 describe.skipIf(!hasRedis72())('Real nodes under random clients and faults behave as Redis does', () => {
   for (const { seed, steps, faults } of ROUNDS) {
     const layout = layoutOf(seed);
-    it(`${describeLayout(layout)}, seed ${seed}: ${faults.join(', ')}`, OPTIONS, async () => {
+    it(`${describeLayout(layout)}, seed ${seed}: ${faults.join(', ')}`, { ...OPTIONS, ...HEAVY }, async () => {
       const possible = faults.filter(name => faultsFor(layout).includes(name));
       const tally = await runRound({ program: inject('program'), seed, faults: possible, steps });
       for (const name of [

@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { uncoveredCommands } from '../container/coverage.ts';
 import { runScenario, SERVER_FLAGS, type SmallNode } from '../container/run-scenario.ts';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 
 import { execFileSync } from 'node:child_process';
 import { copyFileSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @module-tag heavy
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { SLOW } from '../support/long.ts';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 
 import { createHash } from 'node:crypto';
 import { rmSync } from 'node:fs';

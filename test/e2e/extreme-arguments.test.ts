@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 
 import { once } from 'node:events';
 import { connect } from 'node:net';

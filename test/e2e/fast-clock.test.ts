@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { expect, it } from 'vitest';
 import { ConfiguredServer, joinLine } from '../cli/configured-servers.ts';
 import { run } from '../cli/server-process.ts';

@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 
 import { execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 import { createHash, randomBytes } from 'node:crypto';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

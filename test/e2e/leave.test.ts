@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { expect, it, onTestFinished } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
 import { SLOW } from '../support/long.ts';

@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { once } from 'node:events';
 import { rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';

@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { availableParallelism } from 'node:os';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { NODES_PER_CPU } from '../../src/cli/local-cluster/cluster-plan.ts';

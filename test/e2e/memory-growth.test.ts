@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { HEAP_PROBE, type HeapReport, probe } from '../../bench/harness/probe-report.ts';
 import { addItems, COMMON_SHAPES, REDIS_8_SHAPES, type Shape, STRONG_SHAPES } from '../../bench/harness/shapes.ts';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { temporaryDir } from '../cli/server-process.ts';

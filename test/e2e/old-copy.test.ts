@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { cpSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { it, onTestFinished } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag heavy
 /** @module-tag slow */
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';

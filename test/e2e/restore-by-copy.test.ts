@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 
 import { cpSync, globSync, readdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startNode } from '../../src/index.ts';

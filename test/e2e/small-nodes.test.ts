@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { expect, it, onTestFinished } from 'vitest';
 import { SLOW } from '../support/long.ts';
 import { peakResidentMibOf } from '../support/resident-memory.ts';

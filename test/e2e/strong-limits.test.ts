@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { Cluster, type Redis } from 'ioredis';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 import { globSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 
 import { randomBytes } from 'node:crypto';
 import { statfsSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** `npm run test:release [-- SUITE...]`: the suites that `.ci/run` leaves out. */
+/** `npm run test:release [-- SUITE...]`: the suites that `.ci/run` leaves out, at least on a slow machine. */
 import { Argument, Command } from 'commander';
 import { runSuites } from './run-suites.ts';
 import { LANES, SUITES } from './suites.ts';

@@ -7,9 +7,11 @@ import { readFile } from '../support/read-file.ts';
 import { runSuites } from './run-suites.ts';
 import { SUITES, type Suite } from './suites.ts';
 
-it('every test script runs either in CI or before a release', () => {
+it('every test script runs either on each machine of CI or before a release', () => {
   const scripts = Object.keys(manifest.scripts).filter(name => name.startsWith('test:') && name !== 'test:release');
-  const inCi = readFile('.ci/run').match(/(?<=npm run )test:\S+/g)!;
+  const inCi = readFile('.ci/run')
+    .split('exit 0')[0]!
+    .match(/(?<=npm run )test:\S+/g)!;
   expect([...inCi, ...SUITES.map(({ name }) => `test:${name}`)].sort()).toEqual(scripts.sort());
 });
 

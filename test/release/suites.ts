@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { hasRedis, hasRedis72 } from '../commands/redis-process.ts';
 import { findExecutable } from '../support/tools.ts';
 
-/** A suite that `.ci/run` leaves out. */
+/** A suite that `.ci/run` leaves out, at least on a slow machine. */
 export interface Suite {
   readonly name: string;
   readonly command: readonly [executable: string, ...args: string[]];
@@ -43,6 +43,8 @@ const IN_CONTAINERS: readonly Suite[] = [
  * come last, when the other lane has ended.
  */
 const ON_THE_HOST: readonly Suite[] = [
+  script('heavy', () => []),
+  script('programs', () => absent('apt-get', 'go', 'mvn')),
   { ...script('long', () => []), env: { SEED_SHARE: '0.1' } },
   script('clients', () => [
     ...absent('go', 'java', 'mvn', 'cargo', 'python3', 'openssl'),

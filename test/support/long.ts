@@ -16,6 +16,12 @@ export function seedCount(long: number, short: number): number {
  */
 export const SLOW = { tags: ['slow'] };
 
+/**
+ * Options for a slow test that takes minutes on a slow machine. It runs in `npm run test:heavy` instead of `test:slow`.
+ * The comment `@module-tag` does the same for the slow tests of a file.
+ */
+export const HEAVY = { tags: ['slow', 'heavy'] };
+
 /** Options for a test that only one suite of `npm run test:release` runs. */
 export function releaseOnly(isRunning: boolean): { tags: string[]; skip: boolean } {
   return { tags: ['release'], skip: !isRunning };

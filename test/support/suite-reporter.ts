@@ -38,9 +38,9 @@ export default class SuiteReporter extends DefaultReporter {
   }
 
   #isOfOtherSuite({ mode, tags = [] }: Pick<RunnerTask, 'mode' | 'tags'>): boolean {
-    const { tagsFilter = [] } = this.ctx.config;
-    return (
-      mode === 'skip' && (tags.includes('release') || tagsFilter.includes(tags.includes('slow') ? '!slow' : 'slow'))
-    );
+    // The filters of our scripts are conjunctions of tags, some of them negated.
+    const terms = this.ctx.config.tagsFilter?.flatMap(filter => filter.split(' && ')) ?? [];
+    const isFiltered = terms.some(term => (term.startsWith('!') ? tags.includes(term.slice(1)) : !tags.includes(term)));
+    return mode === 'skip' && (tags.includes('release') || isFiltered);
   }
 }

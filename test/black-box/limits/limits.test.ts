@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, expect, inject, it } from 'vitest';
 import { hasRedis72 } from '../../commands/redis-process.ts';
 import { isLong, SLOW } from '../../support/long.ts';

@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { expect, it, onTestFinished } from 'vitest';
 import { waitUntilRedundant } from '../../../src/cli/admin/safe-restart.ts';
 import { TestCluster } from '../../e2e/test-cluster.ts';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 // The model test of point-in-time recovery: five nodes with skewed clocks archive through the steps of an operator.
 // Random moments of each step are then restored, and compared with the acknowledged history. A restore is exact, or is
 // refused before it writes.

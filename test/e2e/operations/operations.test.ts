@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 // A model test of operations on real processes: everything that the documentation tells an operator to do, in a seeded
 // order and under writes. After each step, the acknowledged data, the password and the settings must be as promised.
 //
