@@ -191,9 +191,7 @@ export class KeyIndex {
    */
   #shrink(slot: number, count: number): void {
     if (count > (this.#shrinkAt.get(slot) ?? count)) return;
-    const shift = count <= MAX_SHIFT ? 0 : this.#show(slot, this.#table).longestShiftWith(count * HOMES_PER_RECORD);
-    if (shift > MAX_SHIFT) this.#shrinkAt.set(slot, count >>> 1);
-    else this.#resize(slot, count);
+    if (!this.#resize(slot, count, 0, MAX_SHIFT)) this.#shrinkAt.set(slot, count >>> 1);
   }
 
   /** Detaches the slot's table. @returns its ref; 0 if there is none. */
@@ -251,8 +249,10 @@ export class KeyIndex {
 
   /**
    * Moves the slot's cells into a table for `count` records, with at least `leastSpill` cells after the last home cell.
+   *
+   * @returns false, and keeps the table, if an entry would be more than `maxShift` cells from its home.
    */
-  #resize(slot: number, count: number, leastSpill = 0): void {
+  #resize(slot: number, count: number, leastSpill = 0, maxShift = Number.POSITIVE_INFINITY): boolean {
     const memory = this.#memory;
     const from = this.#tables.get(2 * slot);
     this.#shrinkAt.delete(slot);
@@ -260,13 +260,16 @@ export class KeyIndex {
     for (let spill = Math.max(leastSpill, usualSpill(leastHomes)); ; spill *= 2) {
       const to = memory.allocate(lengthFor(leastHomes + spill));
       const homes = memory.lengthOf(to) / 2 - spill;
-      if (from === 0 || this.#show(slot, this.#table).copyTo(this.#view(new SlotTable(), to, homes))) {
+      const target = this.#view(new SlotTable(), to, homes);
+      const outcome = from === 0 ? 'copied' : this.#show(slot, this.#table).copyTo(target, maxShift);
+      if (outcome === 'copied') {
         this.#tables.set(2 * slot, to);
         this.#tables.set(2 * slot + 1, homes);
         if (from !== 0) memory.free(from);
-        return;
+        return true;
       }
       memory.free(to);
+      if (outcome === 'crowded') return false;
     }
   }
 

@@ -162,31 +162,27 @@ export class SlotTable {
     workMeter.units += (hole - cell) >>> WORDS_PER_UNIT_SHIFT;
   }
 
-  /** The longest displacement, in cells, that an entry would have in a table with `homes` home cells. */
-  longestShiftWith(homes: number): number {
-    let longest = 0;
-    let free = 0;
-    for (let cell = this.seek(0); cell !== NO_CELL; cell = this.following(cell)) {
-      const home = homeOf(0, homes, this.hashAt(cell));
-      longest = Math.max(longest, free - home);
-      free = Math.max(free, home) + 2;
-    }
-    return longest / 2;
-  }
-
-  /** Copies all entries into an empty table. @returns false if its spill area is too small. */
-  copyTo(other: SlotTable): boolean {
-    const words = other.#words;
+  /**
+   * Copies all entries into an empty table, in one pass.
+   *
+   * @returns `spilled` if its spill area is too small, and `crowded` if an entry would be more than `maxShift` cells from
+   * its home. The other table is then incomplete.
+   */
+  copyTo(other: SlotTable, maxShift: number): 'copied' | 'spilled' | 'crowded' {
+    const words = this.#words;
+    const target = other.#words;
     let free = other.#from;
-    for (let cell = this.seek(0); cell !== NO_CELL; cell = this.following(cell)) {
-      const hash = this.hashAt(cell);
-      const to = Math.max(free, homeOf(other.#from, other.#homes, hash));
-      if (to + 2 === other.#end) return false;
-      words[to] = hash;
-      words[to + 1] = this.refAt(cell);
+    for (let cell = this.#from; cell < this.#end; cell += 2) {
+      if (words[cell + 1] === 0) continue;
+      const home = homeOf(other.#from, other.#homes, words[cell]!);
+      const to = Math.max(free, home);
+      if (to - home > 2 * maxShift) return 'crowded';
+      if (to + 2 === other.#end) return 'spilled';
+      target[to] = words[cell]!;
+      target[to + 1] = words[cell + 1]!;
       free = to + 2;
     }
-    return true;
+    return 'copied';
   }
 }
 
