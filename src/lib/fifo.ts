@@ -5,26 +5,30 @@ const MAX_TAKEN = 1_024;
 export class Fifo<T> {
   readonly #items: T[] = [];
   #first = 0;
+  /** Most queues are empty, and are asked often. This spares them a cache miss on the array. */
+  #length = 0;
 
   get isEmpty(): boolean {
-    return this.length === 0;
+    return this.#length === 0;
   }
 
   get length(): number {
-    return this.#items.length - this.#first;
+    return this.#length;
   }
 
   put(item: T): void {
     this.#items.push(item);
+    this.#length++;
   }
 
   /** The oldest element, or undefined if the queue is empty. */
   peek(): T | undefined {
-    return this.#items[this.#first];
+    return this.#length === 0 ? undefined : this.#items[this.#first];
   }
 
   /** Removes the oldest element. The queue must not be empty. */
   drop(): void {
+    this.#length--;
     // `length = 0` would free the array's memory, which the next element needs again.
     if (this.#items.length === 1) return void this.#items.pop();
     this.#first++;

@@ -9,10 +9,11 @@ export class SlotCounts {
   /** Slots whose count is 1. All others are in `#counts`. */
   readonly #singles: number[] = [];
   readonly #counts = new Map<number, number>();
+  #size = 0;
 
   /** The number of slots with a positive count. */
   get size(): number {
-    return this.#singles.length + this.#counts.size;
+    return this.#size;
   }
 
   /** The slots with a positive count. */
@@ -31,16 +32,23 @@ export class SlotCounts {
 
   add(slot: number): void {
     const count = this.countOf(slot);
+    if (count === 0) this.#size++;
     if (count === 0 && this.#singles.length < MAX_SINGLES) return void this.#singles.push(slot);
     this.#removeSingle(slot);
     this.#counts.set(slot, count + 1);
   }
 
   remove(slot: number): void {
-    if (this.#removeSingle(slot)) return;
+    const left = this.#removeSingle(slot) ? 0 : this.#removeCounted(slot);
+    if (left === 0) this.#size--;
+  }
+
+  /** @returns the slot's remaining count. */
+  #removeCounted(slot: number): number {
     const left = this.#counts.get(slot)! - 1;
     if (left === 0) this.#counts.delete(slot);
     else this.#counts.set(slot, left);
+    return left;
   }
 
   #removeSingle(slot: number): boolean {

@@ -112,7 +112,7 @@ export class Batcher implements LaneOwner {
 
   /** Gives this reply to all requests that are in no batch. */
   recall(reply: Buffer): void {
-    for (const channel of this.#allLanes.flatMap(({ turns }) => [...turns])) channel.recall(reply);
+    for (const channel of this.#allLanes.flatMap(({ turns }) => turns.toArray())) channel.recall(reply);
   }
 
   /** Fails all requests now, as if they had timed out. */

@@ -1,4 +1,5 @@
 import { assert } from '../../../lib/assert.ts';
+import type { Linked, LinkedList } from '../../../lib/linked-list.ts';
 import { bytesOf, lengthOf, type StrongRequest } from '../../strong-request.ts';
 
 /** The submitter of a channel's requests. */
@@ -11,7 +12,7 @@ export interface ChannelOwner {
 /** The part of a `Lane` that channels keep up to date. */
 export interface LaneQueue {
   /** The channels whose oldest request is in this lane, in the order of their turns. */
-  readonly turns: Set<Channel>;
+  readonly turns: LinkedList<Channel>;
   /** The total `lengthOf` the lane's requests, including those in flight. */
   length: number;
 }
@@ -46,9 +47,12 @@ const NO_OWNER: ChannelOwner = { isCongested: () => false, ended: ({ request }, 
  * The queue of one connection's requests to one shard. A request stays here until it has its reply. Only the lane of the
  * oldest request serves the channel, so a write cannot overtake a read, nor a retry reorder anything.
  */
-export class Channel {
+export class Channel implements Linked<Channel> {
   first: Queued | undefined;
   last: Queued | undefined;
+  /** Its neighbors in `LaneQueue.turns`. */
+  previous: Channel | undefined;
+  next: Channel | undefined;
   /** Until this time its requests have waited for their client or for another lane, which no timeout counts. */
   heldUntilMs = Number.NEGATIVE_INFINITY;
   /** When one of its requests last timed out. */
@@ -91,8 +95,8 @@ export class Channel {
 
   moveToLane(queued: Queued, lane: LaneQueue): void {
     if (queued === this.first) {
-      queued.lane.turns.delete(this);
-      lane.turns.add(this);
+      queued.lane.turns.remove(this);
+      lane.turns.append(this);
     }
     queued.lane.length -= queued.length;
     lane.length += queued.length;
@@ -128,10 +132,10 @@ export class Channel {
   }
 
   #setFirst(first: Queued | undefined): void {
-    this.first?.lane.turns.delete(this);
+    this.first?.lane.turns.remove(this);
     this.first = first;
     if (first === undefined) this.last = undefined;
-    else first.lane.turns.add(this);
+    else first.lane.turns.append(this);
   }
 
   #remove(queued: Queued): void {

@@ -1,3 +1,4 @@
+import { LinkedList } from '../../../lib/linked-list.ts';
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { ABANDONED, extraMs, isRun, lengthOf, type StrongRequest } from '../../strong-request.ts';
 import { RESERVE_BATCH_BYTES } from '../group/request-size.ts';
@@ -45,7 +46,7 @@ const LOST = errorReply(
  * two alternating halves. So it waits for them, as long as requests keep arriving.
  */
 export class Lane implements LaneQueue {
-  readonly turns = new Set<Channel>();
+  readonly turns = new LinkedList<Channel>();
   length = 0;
   readonly #kind: LaneKind;
   readonly #owner: LaneOwner;
@@ -107,7 +108,7 @@ export class Lane implements LaneQueue {
   #start(): void {
     if (this.#isStarting) return;
     this.#isStarting = true;
-    while (this.turns.size > 0 && this.#inFlight === undefined && this.#stalledUntil === undefined) {
+    while (this.turns.first !== undefined && this.#inFlight === undefined && this.#stalledUntil === undefined) {
       const roomBytes = this.#disk?.room.bytes ?? Number.POSITIVE_INFINITY;
       const batch = this.#take(roomBytes);
       if (batch.length === 0) break;
@@ -162,7 +163,8 @@ export class Lane implements LaneQueue {
       batch.push(queued);
       return true;
     };
-    for (const channel of this.turns) if (!channel.isCongested() && !add(channel.first!)) return batch;
+    for (let channel = this.turns.first; channel !== undefined; channel = channel.next)
+      if (!channel.isCongested() && !add(channel.first!)) return batch;
     // This also visits the requests that it adds.
     for (const { next } of batch) if (next?.lane === this && !next.channel.isCongested(next) && !add(next)) break;
     return batch;
@@ -223,8 +225,8 @@ export class Lane implements LaneQueue {
   expire(nowMs: number, timeoutMs: number, areVotersBusy: boolean): void {
     if (this.#hasProgressed || areVotersBusy) this.#progressMs = nowMs;
     this.#hasProgressed = false;
-    if (this.turns.size === 0 || nowMs - this.#progressMs < timeoutMs) return;
-    for (const channel of this.turns) if (channel.isCongested()) channel.heldUntilMs = nowMs;
+    if (this.turns.first === undefined || nowMs - this.#progressMs < timeoutMs) return;
+    for (const channel of this.turns.toArray()) if (channel.isCongested()) channel.heldUntilMs = nowMs;
     // Queued requests also wait for the transfer of the batch in flight.
     const batchMs = extraMs(this.#inFlight?.batch.map(({ request }) => request) ?? []);
     this.fail(nowMs, ({ request, lane, sinceMs, channel }) => {
@@ -235,7 +237,7 @@ export class Lane implements LaneQueue {
 
   /** Lets the oldest requests of each channel time out, for as long as they are due. */
   fail(nowMs: number, isDue: (queued: Queued) => boolean): void {
-    for (const queued of [...this.turns].flatMap(channel => channel.oldestWhile(isDue))) {
+    for (const queued of this.turns.toArray().flatMap(channel => channel.oldestWhile(isDue))) {
       queued.channel.timedOutMs = nowMs;
       const reason = this.#owner.router.unavailableReason();
       const isUnknown = this.#kind === 'write' && queued.state === 'in flight';
