@@ -32,8 +32,8 @@ export interface WatchedKey {
 }
 
 /**
- * A command, a transaction, or a *run*: several consecutive commands of a socket read. A run only saves work. Its commands
- * behave as if each were a request of its own, and it is split into those wherever they fare differently.
+ * A command, a transaction, or a *run*: consecutive commands of a socket read, or of a batch. A run only saves work. Its
+ * commands behave as if each were a request of its own, and it is split into those wherever they fare differently.
  */
 export interface Request {
   /** The RESP version of the reply. */
@@ -60,6 +60,13 @@ export interface Request {
   deadlineMs?: number | undefined;
   /** Without it, the request sees only the keyspace's first database. */
   readonly selection?: Selection | undefined;
+  /**
+   * Whether it may form one run with the requests of other connections: it writes, has neither a caller nor a deadline,
+   * and each of its commands is `resolved` and has one key. Entries do not record this.
+   */
+  mayShare?: boolean;
+  /** On the node that has joined them: the requests of which this run consists. Each gets a reply of its own. */
+  readonly parts?: readonly Request[];
 }
 
 /** The connection that a request comes from. Connections take turns in the queue of a keyspace. */

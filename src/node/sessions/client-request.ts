@@ -33,6 +33,7 @@ export class ClientRequest implements StrongRequest {
   deadlineMs: number | undefined;
   isOutOfMemory = false;
   mayBeStale = false;
+  mayShare = false;
   /** Its position in the connection's reply order. */
   pending!: PendingReply;
   /** Turns the keyspace's reply into the client's. */
@@ -58,6 +59,7 @@ export class ClientRequest implements StrongRequest {
     this.commands.push(args);
     this.resolved.push(command);
     this.mayGrow ||= command.mayGrow;
+    this.mayShare &&= command.hasOneKey;
   }
 
   complete(reply: Buffer): void {

@@ -88,6 +88,9 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   /** The commands and transactions without a reply. */
   #inFlight = 0;
   readonly #queues = new Map<StrongCommands, ClientQueue>();
+  /** The entry of `#queues` that was used last. */
+  #lastKeyspace: StrongCommands | undefined;
+  #lastQueue: ClientQueue | undefined;
   /** The last command until it is submitted. Others may join it, and make it a run. */
   #open: ClientRequest | undefined;
   #watched: Watched | undefined;
@@ -142,8 +145,10 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     const request = new ClientRequest(this, [args], [command], command);
     request.caller = command.isOnScripts ? this.#callerOfScript(args, command) : this.#callerOf(false);
     request.mayBeStale = request.isRead && this.#mayBeStale(args);
-    if (command.joinsRuns) this.#open = this.#begin(request);
-    else this.#queue.submit(this.#begin(request));
+    this.#begin(request);
+    if (!command.joinsRuns) return this.#queue.submit(request);
+    request.mayShare = command.isWrite && command.hasOneKey && !request.caller && request.deadlineMs === undefined;
+    this.#open = request;
   }
 
   /**
@@ -185,7 +190,10 @@ export class StrongSession implements StrongTransactions, RequestOwner {
 
   /** The connection's queue in the selected keyspace. */
   get #queue(): ClientQueue {
-    return this.#queues.getOrInsertComputed(this.#connection.selected.strong!.commands, this.#openQueue);
+    const { commands } = this.#connection.selected.strong!;
+    if (commands !== this.#lastKeyspace) this.#lastQueue = this.#queues.getOrInsertComputed(commands, this.#openQueue);
+    this.#lastKeyspace = commands;
+    return this.#lastQueue!;
   }
 
   readonly #openQueue = (commands: StrongCommands): ClientQueue => commands.openQueue(this.#source);

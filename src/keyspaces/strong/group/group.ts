@@ -34,6 +34,7 @@ import {
   timeOf,
   withHeader,
 } from '../requests/batch.ts';
+import { shareRuns } from '../requests/shared-runs.ts';
 import { StateDigests } from '../state-machine/state-digests.ts';
 import type { StateMachine } from '../state-machine/state-machine.ts';
 import { Applier, type ApplierPorts, type ProposalDone } from './applier.ts';
@@ -256,6 +257,8 @@ export class Group extends RaftMember<BatchResult> {
     for (const request of requests) if (!fitsVersion(version, request)) return done(NOT_APPLIED);
     const query = census ? undefined : censusQueryOf(requests, this.keys);
     if (query !== undefined) return this.#proposeAfterCensus(requests, query, done);
+    // Only a member that applies the entry from these objects knows the parts of a shared run.
+    if (done.requests !== undefined) requests = done.requests = shareRuns(requests);
     // The leader overwrites this header in `stampEntry`.
     const time = { ms: this.#ports.clock.wallMs(), offsetMs: 0 };
     const batch = { version, time, limitBytes: 0, requests, census };

@@ -54,6 +54,9 @@ export class RequestQueue implements ClientQueue, ChannelOwner {
   readonly #client: RequestSource | undefined;
   readonly #context: QueueContext;
   readonly #channels = new Map<ShardId, Channel>();
+  /** Set while `#channels` has one entry, as it has without shards. They save looking it up. */
+  #onlyChannel: Channel | undefined;
+  #onlyShard: ShardId | undefined;
   readonly #newChannel = (): Channel => new Channel(this);
   #map: ShardMap;
   /** The requests that wait for `retry`, in any order. */
@@ -119,6 +122,7 @@ export class RequestQueue implements ClientQueue, ChannelOwner {
     if (this.#map !== map && this.#inFlight === 0) {
       this.#map = map;
       this.#channels.clear();
+      this.#onlyChannel = this.#onlyShard = undefined;
     }
     if (this.#held.length > 0 || this.#isPaused || this.#map !== map) this.#hold(queued);
     else if (isSharded(map)) this.#routeBySlot(queued);
@@ -206,7 +210,7 @@ export class RequestQueue implements ClientQueue, ChannelOwner {
     const shard = id === undefined ? undefined : this.#context.shards.get(id);
     if (shard === undefined) return this.#hold(queued);
     if (shard.admission.waitsForVersion(request)) return this.#hold(queued);
-    const channel = this.#channels.getOrInsertComputed(shard.id, this.#newChannel);
+    const channel = shard.id === this.#onlyShard ? this.#onlyChannel! : this.#channelTo(shard.id);
     // As in Redis, the commands that follow a script on its own connection wait for it.
     const busy = this.#client && !channel.first ? shard.busyScript.replyTo(request) : undefined;
     const rejection = busy ?? (request.isAdmitted ? undefined : shard.admission.admit(request, bytes, this.#client));
@@ -216,6 +220,14 @@ export class RequestQueue implements ClientQueue, ChannelOwner {
     if (rejection !== undefined) return this.#reply(request, rejection);
     this.#inFlight += queued.length;
     shard.batcher.add(queued, channel);
+  }
+
+  #channelTo(id: ShardId): Channel {
+    const channel = this.#channels.getOrInsertComputed(id, this.#newChannel);
+    const isOnly = this.#channels.size === 1;
+    this.#onlyChannel = isOnly ? channel : undefined;
+    this.#onlyShard = isOnly ? id : undefined;
+    return channel;
   }
 
   #countWhatShardsWouldRefuse(request: StrongRequest): void {
@@ -260,7 +272,8 @@ export class RequestQueue implements ClientQueue, ChannelOwner {
   /** Replies are sent in order, so those of a fast shard would pile up behind one of a slow shard. */
   isCongested(channel: Channel, order: number): boolean {
     if (order === channel.first!.order && this.#client?.isCongested) return true;
-    if (this.#channels.size === 1 || (this.#partBytes < MAX_PART_BYTES && !this.#client?.hasReplyBacklog)) return false;
+    if (channel === this.#onlyChannel || (this.#partBytes < MAX_PART_BYTES && !this.#client?.hasReplyBacklog))
+      return false;
     return this.#channels
       .values()
       .some(other => other !== channel && other.first !== undefined && other.first.order < order);
@@ -278,6 +291,8 @@ export class RequestQueue implements ClientQueue, ChannelOwner {
   #turnedAway(queued: Queued, isByShard: boolean): void {
     // A stale replica may take long to adopt the map.
     queued.request.mayBeStale = false;
+    // A run is turned away whole, so each retry would delay the other connections again.
+    queued.request.mayShare = false;
     this.#hold(queued);
     if (isByShard) for (const channel of this.#channels.values()) channel.recall(RECALLED);
   }

@@ -11,7 +11,59 @@ import { isRun, lengthOf, type Request } from '../../strong-request.ts';
 /** RESP always ends in a line feed. */
 const INDEXED = 1;
 
-export function writeIndex(reply: ReplyWriter, lengths: readonly number[]): void {
+/** Notes where the reply to each request of a batch ends, and writes the indexes. The parts of a run count separately. */
+export class ReplyEnds {
+  readonly offsets: number[] = [];
+  readonly #reply: ReplyWriter;
+  #parts: readonly Request[] = [];
+  /** The first of them whose reply has not ended. */
+  #current = 0;
+  /** The replies so far to its commands, if it is a run. */
+  #lengths: number[] = [];
+  #hasErrors = false;
+
+  constructor(reply: ReplyWriter) {
+    this.#reply = reply;
+  }
+
+  beginRequest(request: Request): void {
+    this.#parts = request.parts ?? [request];
+    this.#current = 0;
+  }
+
+  /** Call this after each command outside a transaction. @param start the offset of its reply. */
+  endCommand(start: number): void {
+    const count = this.#parts[this.#current]!.commands.length;
+    if (count > 1) {
+      this.#hasErrors ||= this.#reply.isErrorAt(start);
+      if (this.#lengths.push(this.#reply.byteLength - start) < count) return;
+      this.#endRun(this.#hasErrors);
+    }
+    this.#endPart();
+  }
+
+  /** @param refusal the reply to each part, if none has run. */
+  endRequest(refusal?: Buffer): void {
+    if (this.#lengths.length > 0) this.#endRun(true);
+    while (this.#current < this.#parts.length) {
+      if (refusal !== undefined) this.#reply.raw(refusal);
+      this.#endPart();
+    }
+  }
+
+  #endRun(needsIndex: boolean): void {
+    if (needsIndex) writeIndex(this.#reply, this.#lengths);
+    this.#lengths = [];
+    this.#hasErrors = false;
+  }
+
+  #endPart(): void {
+    this.offsets.push(this.#reply.byteLength);
+    this.#current++;
+  }
+}
+
+function writeIndex(reply: ReplyWriter, lengths: readonly number[]): void {
   const index = Buffer.alloc(4 * lengths.length + 3, INDEXED);
   for (const [i, length] of lengths.entries()) index.writeUInt32BE(length, 4 * i);
   index.writeUInt16BE(lengths.length, 4 * lengths.length);

@@ -5,6 +5,7 @@ import { assert } from '../../../lib/assert.ts';
 import { isSizeLimitError } from '../../../lib/size-limit-error.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
+import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { markPartial } from '../../../protocol/resp/partial-errors.ts';
 import { OUT_OF_MEMORY, PAST_DEADLINE } from '../../../storage/operations/outcome.ts';
 import { DiskQuotaError } from '../../../types/dataset/disk-quota.ts';
@@ -12,7 +13,7 @@ import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import { isRun, isTransaction, type Request } from '../../strong-request.ts';
 import { joinReplies } from '../join-replies.ts';
-import { writeIndex } from '../requests/run-reply.ts';
+import { ReplyEnds } from '../requests/run-reply.ts';
 import { isScriptRun, scriptOf } from '../requests/script-run.ts';
 import { NOT_SERVED } from '../shards/shard-state.ts';
 import { BatchPrefetcher } from './batch-prefetcher.ts';
@@ -57,23 +58,26 @@ export class BatchExecution {
     const prefetcher = isAlone ? undefined : new BatchPrefetcher(requests);
     this.#runner.beginBatch(mode);
     this.#budget.beginBatch(requests, isAlone);
-    const ends: number[] = [];
+    const ends = mode.isReplying ? new ReplyEnds(reply) : undefined;
     // Indexes, because V8 allocates an iterator for each `for…of` in a generator.
     for (let r = 0; r < requests.length; r++) {
       const request = requests[r]!;
-      if (this.#hasTurn(r) && this.#serves(request)) {
+      const hasTurn = this.#hasTurn(r);
+      const refusal = hasTurn ? this.#admit(request) : undefined;
+      ends?.beginRequest(request);
+      if (hasTurn && refusal === undefined) {
         yield* isTransaction(request)
           ? this.#runTransaction(request, r, prefetcher)
-          : this.#runCommands(request, r, prefetcher);
+          : this.#runCommands(request, r, prefetcher, ends);
         this.#budget.chargeRequest(request, r);
       }
-      ends.push(reply.byteLength);
+      ends?.endRequest(refusal);
     }
     assert(!executor.isRunning && !execution.isPaused, 'Cannot end a batch: a command or script is unfinished');
     if (feeds.recorder.pendingBytes > 0) yield* this.#runner.publishEvents();
     executor.keys.endRequest();
     slots.endBatch();
-    return joinReplies(reply, mode.isReplying ? ends : []);
+    return joinReplies(reply, ends?.offsets ?? []);
   }
 
   /** Gives up a batch that has thrown or yielded. Its changes so far remain. */
@@ -87,17 +91,13 @@ export class BatchExecution {
     return !this.#budget.isSpentAt(position) && !this.#runner.slots.endsBatch;
   }
 
-  /** Turns the request away if it is late, or this shard does not serve its slots. */
-  #serves(request: Request): boolean {
-    const { slots, reply, shard } = this.#runner;
-    if (request.deadlineMs !== undefined && this.#isAfter(request.deadlineMs)) {
-      reply.error(PAST_DEADLINE.error);
-      return false;
-    }
-    const isServed = slots.admits(request);
-    if (!isServed) reply.raw(NOT_SERVED);
-    else if (slots.changesSharedScripts) shard.markScriptsChanged();
-    return isServed;
+  /** Admits the request. @returns the reply if it is late, or this shard does not serve its slots. */
+  #admit(request: Request): Buffer | undefined {
+    const { slots, shard } = this.#runner;
+    if (request.deadlineMs !== undefined && this.#isAfter(request.deadlineMs)) return errorReply(PAST_DEADLINE.error);
+    if (!slots.admits(request)) return NOT_SERVED;
+    if (slots.changesSharedScripts) shard.markScriptsChanged();
+    return undefined;
   }
 
   #isAfter(unixMs: number): boolean {
@@ -108,12 +108,15 @@ export class BatchExecution {
   // Requests
 
   /** Runs one command, or those of a run. */
-  *#runCommands(request: Request, position: number, prefetcher: BatchPrefetcher | undefined): Steps<void> {
+  *#runCommands(
+    request: Request,
+    position: number,
+    prefetcher: BatchPrefetcher | undefined,
+    ends: ReplyEnds | undefined,
+  ): Steps<void> {
     const { reply, mode, feeds } = this.#runner;
     const { commands } = request;
     const resolved = commandsOf(request);
-    const lengths: number[] = [];
-    let hasErrors = false;
     // What the runner is set up for, if the next command can share that.
     let setUp: 'none' | 'read' | 'write' = 'none';
     const areScripts = commands.length > 1 && isScriptRun(request);
@@ -137,13 +140,9 @@ export class BatchExecution {
       const rest = this.#call(command, commands[c]!, isReadOnly);
       setUp = areScripts || rest !== undefined ? 'none' : needed;
       if (rest !== undefined) yield* rest;
-      if (commands.length === 1) return;
       if (areScripts && c + 1 < commands.length) this.#budget.chargeRequest(request, position);
-      if (!mode.isReplying) continue;
-      hasErrors ||= reply.isErrorAt(replyStart);
-      lengths.push(reply.byteLength - replyStart);
+      ends?.endCommand(replyStart);
     }
-    if (mode.isReplying && (hasErrors || lengths.length < commands.length)) writeIndex(reply, lengths);
   }
 
   /** Each script of a run has its own slot, step limit and memory check. */

@@ -17,7 +17,7 @@ const CALLS = {
   '16 ZADD z# 1 m': 312,
   '8 GET s#;SET s# v': 287,
   [`16 ${SCRIPT}`]: 795,
-  '1 SET s# v': 472,
+  '1 SET s# v': 448,
   '1 GET s#': 449,
 };
 
