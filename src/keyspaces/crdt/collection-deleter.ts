@@ -1,4 +1,5 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
+import { wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
@@ -30,6 +31,13 @@ export interface WriterHost {
 /** The dead fields that have changed since their deletion, as they were, by `idOfName`. */
 type ChangedFields = Map<string, { readonly name: Buffer; readonly observed: StoredRecord }>;
 
+/** The tombstones that a process owes for a key. */
+interface Debt {
+  /** The Unix time of the deletion that began it. Later ones add to it. */
+  readonly sinceMs: number;
+  readonly changed: ChangedFields;
+}
+
 /**
  * Deletes all fields of a collection: those of a large one with a deletion register (`deletion-crdt.ts`), after which it
  * owes their tombstones.
@@ -42,7 +50,7 @@ export class CollectionDeleter {
   readonly #records: FieldRecords;
   readonly #host: WriterHost | undefined;
   /** The keys whose tombstones this process may owe, by `keyName`. */
-  readonly #owing = new Map<string, ChangedFields>();
+  readonly #owing = new Map<string, Debt>();
   /** The tombstones of the next step. */
   #step = FIRST_STEP;
 
@@ -102,8 +110,10 @@ export class CollectionDeleter {
 
   /** Undefined unless this process has deleted the key. */
   #changedFieldsOf(key: Buffer): ChangedFields | undefined {
-    const isOwn = this.#host !== undefined && this.#records.deletionsOf(key)?.isWrittenBy(this.#host.self);
-    return isOwn ? this.#owing.getOrInsertComputed(keyName(key), () => new Map()) : undefined;
+    const deletions = this.#host && this.#records.deletionsOf(key);
+    if (!deletions?.isWrittenBy(this.#host!.self)) return undefined;
+    const newDebt = (): Debt => ({ sinceMs: wallMsOf(deletions.newestStamp), changed: new Map() });
+    return this.#owing.getOrInsertComputed(keyName(key), newDebt).changed;
   }
 
   /** The keys that may have `owedChangesOf`. */
@@ -115,9 +125,14 @@ export class CollectionDeleter {
     return this.#owing.has(keyName(key));
   }
 
+  /** As in `Debt`; undefined unless it `mayOwe`. */
+  owingSinceMs(key: Buffer): number | undefined {
+    return this.#owing.get(keyName(key))?.sinceMs;
+  }
+
   /** The next changes that this process owes for its deletion of the key. */
   owedChangesOf(key: Buffer): readonly RecordChange[] {
-    const changed = this.#owing.get(keyName(key));
+    const changed = this.#owing.get(keyName(key))?.changed;
     if (changed === undefined) return [];
     const corrections: RecordChange[] = [];
     for (const [id, { name, observed }] of changed) {

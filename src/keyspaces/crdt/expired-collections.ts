@@ -27,7 +27,7 @@ export type Sweep = (key: Buffer, work: 'owed' | 'due') => 'begun' | 'skipped' |
 
 /**
  * Time between the deletion of a large collection and its next tombstones. A replica would otherwise read them together
- * with the command's own, while the code that merges them is still cold.
+ * with the command's own, while the code that merges them is still cold. Further deletions do not renew it.
  */
 const OWED_AFTER_MS = 200;
 
@@ -83,8 +83,8 @@ export class ExpiredCollections {
 
   #isJustDeleted(key: Buffer, nowMs: number | undefined): boolean {
     const { collections } = this.#keyspace;
-    const stamp = collections.isLarge(slotOf(key), key) ? collections.records.deletionsOf(key)?.newestStamp : undefined;
-    return stamp !== undefined && nowMs !== undefined && Math.abs(nowMs - wallMsOf(stamp)) < OWED_AFTER_MS;
+    const sinceMs = collections.isLarge(slotOf(key), key) ? collections.deleter.owingSinceMs(key) : undefined;
+    return sinceMs !== undefined && nowMs !== undefined && Math.abs(nowMs - sinceMs) < OWED_AFTER_MS;
   }
 
   /** Publishes once for each hash that these fields were dropped from, unless they had expired with their key. */

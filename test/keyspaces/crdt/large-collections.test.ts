@@ -380,6 +380,17 @@ describe('no tick or message does much work on a large sorted set', () => {
     expect(nodes.fieldCounts(0, 'z')).toEqual([0, 0]);
   });
 
+  it('after its DEL, whose tombstones do not wait for a pause between further deletions', () => {
+    const nodes = defaultNodes(2);
+    const client = fill(nodes, 0);
+    for (let round = 0; round < 30; round++) {
+      client.call(`ZADD z 1 new${round}`);
+      client.call('DEL z');
+      nodes.advance(100);
+    }
+    expect(Math.max(...nodes.fieldCounts(0, 'z'))).toBeLessThan(10);
+  });
+
   it('while a mirror merges fields more slowly than their work suggests', () => {
     const nodes = new CrdtNodes(2);
     const { mergeDelta } = MirrorKeyspace.prototype;
