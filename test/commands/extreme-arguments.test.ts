@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, expect, it } from 'vitest';
 import type { RegisteredCommand } from '../../src/commands/core/registered-command.ts';
 import type { StrongKeyspace } from '../../src/keyspaces/strong/strong-keyspace.ts';

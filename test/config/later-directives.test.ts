@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';

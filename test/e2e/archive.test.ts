@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { globSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';

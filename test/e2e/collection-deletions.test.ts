@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { until } from '../support/until.ts';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 import { describe, expect, it } from 'vitest';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { storedKeyspace } from '../../src/sim/checkers/stored-keyspace.ts';

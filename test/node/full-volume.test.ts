@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, expect, it } from 'vitest';
 import { TABLE } from '../../src/commands/execution/command-lookup.ts';
 import { archivedNode } from '../../src/io/startup/start-archiver.ts';

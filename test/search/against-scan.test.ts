@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Expiry } from '../../src/keyspaces/strong/group/expiry.ts';

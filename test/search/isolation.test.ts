@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
 import { Batcher } from '../../src/keyspaces/strong/requests/batcher.ts';

@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { beforeAll, describe, expect, it } from 'vitest';
 import { NO_WORKING_LIMITS, WorkingMemory } from '../../src/lib/working-memory.ts';
 import { NEWEST_VERSION } from '../../src/protocol/redis/log-version.ts';

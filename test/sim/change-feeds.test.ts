@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 
 import { describe, expect, it } from 'vitest';
 import { FeedStream } from '../../src/keyspaces/strong/change-feeds/feed-stream.ts';

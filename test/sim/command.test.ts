@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, expect, test } from 'vitest';
 import { runProgram } from '../../src/cli/program.ts';
 import { simulateTimed } from '../../src/cli/simulate/simulate-seeds.ts';

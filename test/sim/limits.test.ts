@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, expect, it } from 'vitest';
 import { ClockHand } from '../../src/keyspaces/eviction/clock-hand.ts';
 import { StateMachine } from '../../src/keyspaces/strong/state-machine/state-machine.ts';

@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, test } from 'vitest';
 import { AntiEntropy } from '../../src/keyspaces/leaderless/anti-entropy/anti-entropy.ts';
 import { BatchedReads } from '../../src/keyspaces/leaderless/coordinator/batched-reads.ts';

@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, it } from 'vitest';
 import type { Blocking } from '../../src/commands/core/blocking.ts';
 import { BLPOP_COMMANDS } from '../../src/commands/lists/blpop.ts';

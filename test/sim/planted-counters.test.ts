@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 import { describe, expect, test } from 'vitest';
 import { EarlierProcesses } from '../../src/keyspaces/earlier-processes.ts';
 import { WriteCoordinator } from '../../src/keyspaces/leaderless/coordinator/write-coordinator.ts';

@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, test } from 'vitest';
 import { Coordinator } from '../../src/keyspaces/leaderless/coordinator/coordinator.ts';
 import { ReadCoordinator } from '../../src/keyspaces/leaderless/coordinator/read-coordinator.ts';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 import { describe, test } from 'vitest';
 import { DigestCheck } from '../../src/keyspaces/mirror/digest-check.ts';
 import { MirrorDatabase } from '../../src/keyspaces/mirror/mirror-database.ts';

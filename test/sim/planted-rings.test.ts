@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 import { describe, test } from 'vitest';
 import type { Peer } from '../../src/cluster/peers/peer.ts';
 import { Placement } from '../../src/cluster/replica-placement/placement.ts';

@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, test } from 'vitest';
 import { NO_STAMP, TICKS_PER_MS } from '../../src/cluster/clocks/hybrid-clock.ts';
 import { WriteQuorum } from '../../src/keyspaces/leaderless/keyspace/write-quorum.ts';

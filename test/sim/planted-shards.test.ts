@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, it } from 'vitest';
 import { Redelivery } from '../../src/keyspaces/strong/blocked-clients/redelivery.ts';
 import { Group } from '../../src/keyspaces/strong/group/group.ts';

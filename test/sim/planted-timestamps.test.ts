@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, test } from 'vitest';
 import { Actors } from '../../src/cluster/clocks/actors.ts';
 import { ClockGuard } from '../../src/cluster/clocks/clock-guard.ts';

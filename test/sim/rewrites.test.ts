@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 import { expect, test } from 'vitest';
 import { DEFAULT_LOG_LIMITS } from '../../src/keyspaces/strong/group/log-limits.ts';
 import { StoreRepair } from '../../src/node/persistence/store-repair.ts';

@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, expect, test } from 'vitest';
 import { transactionSeedOptions } from '../../bench/harness/transaction-runs.ts';
 import type { Peer } from '../../src/cluster/peers/peer.ts';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 import { expect, test } from 'vitest';
 import type { DiskMoment } from '../../src/sim/disk/simulated-disk.ts';
 import { NO_DISK_FAULTS } from '../../src/sim/disk/simulated-drive.ts';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 
 import { cpSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, expect, it } from 'vitest';
 import { CollectionDeleter } from '../../../src/keyspaces/crdt/collection-deleter.ts';
 import { MAX_FIELDS } from '../../../src/keyspaces/crdt/limits.ts';

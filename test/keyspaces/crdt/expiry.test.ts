@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, expect, it } from 'vitest';
 import { MAX_LIFETIMES } from '../../../src/keyspaces/crdt/expiry-crdt.ts';
 import { executeAlone } from '../../node/execute-alone.ts';

@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 
 import { describe, expect, it, vi } from 'vitest';
 import { transactionOf } from '../../../src/commands/core/key-operation.ts';

@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ClockHand } from '../../../src/keyspaces/eviction/clock-hand.ts';
 import { VICTIMS_PER_STEP } from '../../../src/keyspaces/eviction/eviction.ts';

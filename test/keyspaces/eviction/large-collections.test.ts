@@ -1,4 +1,5 @@
 // @module-tag slow
+// @module-tag heavy
 
 import { describe, expect, it } from 'vitest';
 import { CollectionDeleter } from '../../../src/keyspaces/crdt/collection-deleter.ts';

@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, expect, it, vi } from 'vitest';
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import type { Group } from '../../../src/keyspaces/strong/group/group.ts';

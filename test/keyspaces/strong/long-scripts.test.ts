@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { expect, it } from 'vitest';
 import { linkAll, Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';

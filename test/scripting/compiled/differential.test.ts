@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, expect, it } from 'vitest';
 import { CallJournal } from '../../../src/scripting/compiled/call-journal.ts';
 import { LuaString } from '../../../src/scripting/compiled/lua-string.ts';

@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, expect, it } from 'vitest';
 import { Deliveries, type Pop } from '../../../../src/keyspaces/strong/blocked-clients/deliveries.ts';
 import { HAND_OVER } from '../../../../src/keyspaces/strong/blocked-clients/legacy-deliveries.ts';

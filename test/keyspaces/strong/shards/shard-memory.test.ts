@@ -1,3 +1,4 @@
+// @module-tag heavy
 import { describe, expect, it, vi } from 'vitest';
 import { DEFAULT_LOG_LIMITS } from '../../../../src/keyspaces/strong/group/log-limits.ts';
 import { internalRequest } from '../../../../src/keyspaces/strong/requests/internal-request.ts';
