@@ -1,6 +1,7 @@
 import { flushCompileCache } from 'node:module';
 import type { Config } from '../config/config.ts';
 import { exitDespiteThread } from '../io/process/blocked-exit.ts';
+import { collectDeadBuffers } from '../io/process/dead-buffers.ts';
 import { Failure } from '../io/process/failure.ts';
 import { releaseMemoryWhenIdle } from '../io/process/idle-memory.ts';
 import { releaseMemoryUnderPressure } from '../io/process/memory-pressure.ts';
@@ -56,6 +57,7 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
 
   // Before the start, which may replay large requests.
   releaseMemoryUnderPressure();
+  collectDeadBuffers();
   // A stop request may arrive while the node still waits for its disk.
   running = await Promise.race([started, stopped.promise]).catch((error: unknown) => {
     throw error instanceof DataDirError ? new Failure(1, error.message).causedBy(error) : explainListenError(error);

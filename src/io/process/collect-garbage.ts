@@ -2,17 +2,26 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
 type Flavor = 'regular' | 'last-resort';
+type Collect = (options: { type: 'major' | 'minor'; execution: 'sync'; flavor?: Flavor }) => void;
 
-let collect: ((options: { type: 'major' | 'minor'; execution: 'sync'; flavor?: Flavor }) => void) | undefined;
+let exposed: Collect | undefined;
+
+function collector(): Collect {
+  if (exposed !== undefined) return exposed;
+  // The flag takes effect in contexts that are created afterwards.
+  setFlagsFromString('--expose-gc');
+  exposed = runInNewContext('gc') as Collect;
+  return exposed;
+}
 
 /** Runs a full garbage collection. */
 export function collectGarbage(flavor: Flavor): void {
-  if (collect === undefined) {
-    // The flag takes effect in contexts that are created afterwards.
-    setFlagsFromString('--expose-gc');
-    collect = runInNewContext('gc');
-  }
-  collect!({ type: 'major', execution: 'sync', flavor });
+  collector()({ type: 'major', execution: 'sync', flavor });
   // A background thread frees dead buffers, which may take long on a busy machine. The next collection waits for it.
-  collect!({ type: 'minor', execution: 'sync' });
+  collectYoungGarbage();
+}
+
+/** Collects the young generation. That takes time only for the objects in it that are still in use. */
+export function collectYoungGarbage(): void {
+  collector()({ type: 'minor', execution: 'sync' });
 }

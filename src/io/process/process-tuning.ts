@@ -4,10 +4,14 @@ import { isSmallContainer, isTightContainer } from '../startup/small-container.t
 /**
  * A small young generation, because V8 never shrinks it and Coterie gains nothing from a large one. V8's thread pool is
  * sized to the machine (0) instead of four (decision 0016).
+ *
+ * V8 counts new buffers towards the limit of the old generation. Without a minimum for that limit, every 25 MiB of them
+ * would cause a full collection.
  */
 export const NODE_FLAGS: readonly string[] = [
   `--max-semi-space-size=${isSmallContainer() ? 8 : 16}`,
   '--v8-pool-size=0',
+  ...(isTightContainer() ? [] : ['--initial-old-space-size=96']),
 ];
 
 /**

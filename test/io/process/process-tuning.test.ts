@@ -7,6 +7,7 @@ import { SLOW } from '../../support/long.ts';
 
 const MODULE = JSON.stringify(new URL('../../../src/io/process/process-tuning.ts', import.meta.url));
 const POOL = '--v8-pool-size=0';
+const OLD_SPACE = '--initial-old-space-size=96';
 
 interface Start {
   readonly flags?: readonly string[];
@@ -37,7 +38,7 @@ describe('restartTuned', SLOW, () => {
   it('adds the settings, and keeps the process id, the arguments and standard input', () => {
     expect(tuned({ args: ['server', '', 'a b'] })).toEqual({
       args: ['server', '', 'a b'],
-      flags: ['--max-semi-space-size=16', POOL],
+      flags: ['--max-semi-space-size=16', POOL, OLD_SPACE],
       threshold: '1048576',
       input: 'port 0',
     });
@@ -52,9 +53,9 @@ describe('restartTuned', SLOW, () => {
   });
 
   it("keeps the user's own settings", () => {
-    expect(tuned({ flags: ['--max_semi_space_size=2'] }).flags).toEqual([POOL, '--max_semi_space_size=2']);
+    expect(tuned({ flags: ['--max_semi_space_size=2'] }).flags).toEqual([POOL, OLD_SPACE, '--max_semi_space_size=2']);
     const env = { NODE_OPTIONS: '--max-semi-space-size=2', MALLOC_MMAP_THRESHOLD_: '65536' };
-    expect(tuned({ env })).toMatchObject({ flags: [POOL], threshold: '65536' });
+    expect(tuned({ env })).toMatchObject({ flags: [POOL, OLD_SPACE], threshold: '65536' });
   });
 
   it('leaves a process alone that needs an inherited file descriptor', () => {
