@@ -17,6 +17,17 @@ export function isReused(bytes: Uint8Array): boolean {
   return reused.has(bytes.buffer);
 }
 
+const modified = new WeakSet<ArrayBufferLike>();
+
+/** Declares that the memory holds a value which its owner will modify in place, so that a store does not move it. */
+export function markModified(memory: ArrayBufferLike): void {
+  modified.add(memory);
+}
+
+export function isModified(bytes: Uint8Array): boolean {
+  return modified.has(bytes.buffer);
+}
+
 /** Stored bytes in a form that survives changes of the store: a copy, unless they are immutable. */
 export function stable(bytes: Buffer): Buffer {
   return isReused(bytes) ? Buffer.from(bytes) : bytes;

@@ -173,8 +173,8 @@ describe('a write', () => {
 });
 
 describe('a large value', () => {
-  test('is kept as the given Buffer and read as that Buffer', () => {
-    const value = Buffer.allocUnsafeSlow(100_000);
+  test('is kept as the given Buffer and read as that Buffer, if it is too long for the slab', () => {
+    const value = Buffer.allocUnsafeSlow(300_000);
     put('k', value);
     expect(store.records.valueOf(find('k'))).toBe(value);
     store.setExpiry(...at('k'), 1234, ++stamp, ME);

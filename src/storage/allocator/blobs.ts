@@ -1,5 +1,5 @@
 import { copyBytes } from '../../lib/byte-range.ts';
-import { adopt, isReused, ownCopy } from '../../lib/own-bytes.ts';
+import { adopt, isModified, isReused, ownCopy } from '../../lib/own-bytes.ts';
 import { MAX_BLOCK_BYTES } from './size-classes.ts';
 import type { Slab } from './slab.ts';
 import { type BlockRef, FIRST_BLOCK } from './slab-page.ts';
@@ -8,7 +8,8 @@ import { type BlockRef, FIRST_BLOCK } from './slab-page.ts';
 export type BlobRef = BlockRef;
 
 const HEADER_BYTES = 8;
-const MAX_INLINE_BYTES = MAX_BLOCK_BYTES - HEADER_BYTES;
+/** `store` copies up to this many bytes. */
+export const MAX_INLINE_BYTES = MAX_BLOCK_BYTES - HEADER_BYTES;
 
 /** Where the content is. Any other number is the ref of the blob to which it has moved. */
 const [INLINE, IN_BUFFER] = [0, 1];
@@ -48,6 +49,14 @@ export class Blobs {
     const page = this.slab.pageOf(ref);
     copyBytes(bytes, 0, page.bytes, page.byteOffset(ref) + HEADER_BYTES, length);
     return ref;
+  }
+
+  /**
+   * Takes ownership of the bytes, but copies them at once if they fit into a block and will not be modified. Their Buffer
+   * then dies young, which costs the garbage collector far less.
+   */
+  store(bytes: Uint8Array): BlobRef {
+    return bytes.length > MAX_INLINE_BYTES || isModified(bytes) ? this.keep(bytes) : this.copy(bytes);
   }
 
   /**

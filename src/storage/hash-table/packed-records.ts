@@ -538,7 +538,7 @@ export class PackedRecords {
       const { value, counter } = draft;
       const at = word + largeWord(shape);
       words[at + KEY_BLOB] = keyLength < key.length ? this.blobs.copy(key) : NO_BLOCK;
-      words[at + VALUE_BLOB] = value !== undefined && valueLength < value.length ? this.blobs.keep(value) : NO_BLOCK;
+      words[at + VALUE_BLOB] = value !== undefined && valueLength < value.length ? this.blobs.store(value) : NO_BLOCK;
       words[at + COUNTER_BLOB] = counter === undefined ? NO_BLOCK : this.#counters.add(counter);
     }
     for (let i = 0; i < draft.vector.size; i++) {

@@ -4,6 +4,7 @@ import { NO_BYTES, ownCopy } from '../../lib/own-bytes.ts';
 import { COST, PER_TASK, workMeter } from '../../lib/time-slices.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
+import { MAX_INLINE_BYTES } from '../../storage/allocator/blobs.ts';
 import type { RecordCursor } from '../../storage/hash-table/record-cursor.ts';
 import { MAX_INLINE_VALUE } from '../../storage/hash-table/record-layout.ts';
 import { slotDoubles } from '../../storage/hash-table/slot-array.ts';
@@ -564,7 +565,7 @@ export class Dataset implements CollectionRecords {
     this.#recordBytes += KEY_BYTES + key.length + value.length;
     if (type !== 'string') this.#collections.restored(key, type, value);
     // The store keeps a large value by reference, and the disk reuses its read buffers.
-    const kept = value.length > MAX_INLINE_VALUE ? ownCopy(value) : value;
+    const kept = value.length > MAX_INLINE_BYTES ? ownCopy(value) : value;
     this.#store.putValue(slot, this.#store.hashOf(key), key, kept, version, this.types.actorOf(type), expiryAtMs);
   }
 }

@@ -1,3 +1,5 @@
+import { markModified } from '../../lib/own-bytes.ts';
+
 /** The spare capacity of a grown value, as a fraction of its length. The store would copy a value with more. */
 const SPARE = 0.2;
 
@@ -35,6 +37,7 @@ export class GrowingValues {
     // Zero-filled, because the write may start beyond the end.
     const copy = new Uint8Array(length + spare);
     copy.set(value);
+    markModified(copy.buffer);
     this.#own.add(copy.buffer);
     return copy.buffer;
   }
