@@ -4,6 +4,12 @@
  */
 export type Steps<T> = Generator<void, T, void>;
 
+/** Work that is already done. */
+// biome-ignore lint/correctness/useYield: its only step returns the result.
+export function* finished<T>(result: T): Steps<T> {
+  return result;
+}
+
 /** Runs all remaining steps at once. @returns the result. */
 export function runAllSteps<T>(steps: Steps<T>): T {
   for (;;) {

@@ -106,6 +106,24 @@ export class ReplyBuffer {
     return copy;
   }
 
+  /** Like `takeCopy`, into a separate buffer for each part. @param ends the offset at which each part ends. */
+  takeCopies(ends: readonly number[]): Buffer[] {
+    const segments = this.takeSegments();
+    let [index, from] = [0, 0];
+    const copies = ends.map((end, i) => {
+      const copy = Buffer.allocUnsafe(end - (ends[i - 1] ?? 0));
+      for (let at = 0; at < copy.length;) {
+        const copied = segments[index]!.copy(copy, at, from);
+        at += copied;
+        from += copied;
+        if (from === segments[index]!.length) [index, from] = [index + 1, 0];
+      }
+      return copy;
+    });
+    this.recycle();
+    return copies;
+  }
+
   discard(): void {
     this.takeSegments();
     this.recycle();
@@ -179,12 +197,6 @@ export class ReplyBuffer {
 
   /** Like `raw`, but never retains `source`, which may be a small view of a large buffer. */
   copy(source: Uint8Array, start = 0, end = source.length): void {
-    if (end - start > BY_REFERENCE_BYTES && this.#segmentsBytes < LONG_REPLY_BYTES) {
-      const own = Buffer.allocUnsafeSlow(end - start);
-      own.set(source.subarray(start, end));
-      this.#addSegment(own);
-      return;
-    }
     let from = start;
     while (from < end) {
       if (this.#end === this.#block.length) this.#nextBlock();

@@ -26,14 +26,30 @@ describe('the memory of replies', () => {
     expect(segments.map(segment => segment.buffer === above.buffer)).toEqual([false, true, false, true]);
   });
 
-  it('is always a copy of a part of a buffer, in one segment if it is large', () => {
-    const writer = new ReplyWriter();
+  it('is always a copy of a part of a buffer, in blocks that return to the pool', () => {
+    const pool = new BlockPool();
+    const writer = new ReplyWriter(pool);
     const source = Buffer.alloc(1_000_000, 'a');
     writer.bulkRange(source, 1, 1_000_000);
     source.fill('b');
-    const segments = writer.takeSegments();
-    expect(segments).toHaveLength(3);
-    expect(segments[1]?.equals(Buffer.alloc(999_999, 'a'))).toBe(true);
+    expect(String(Buffer.concat(writer.takeSegments())) === `$999999\r\n${'a'.repeat(999_999)}\r\n`).toBe(true);
+    writer.recycle();
+    expect(pool.idle).toBe(Math.ceil(1_000_000 / BLOCK_BYTES));
+  });
+
+  it('is copied into parts as if it were joined and cut', SLOW, async () => {
+    const lengths = fc.array(fc.oneof(fc.nat(3), fc.nat(2 * BLOCK_BYTES)), { maxLength: 6 });
+    const property = fc.property(lengths, lengths, (written, cuts) => {
+      const writer = new ReplyWriter();
+      const payloads = written.map((length, i) => Buffer.alloc(length, `payload ${i}`));
+      for (const payload of payloads) writer.raw(payload);
+      const all = Buffer.concat(payloads);
+      const ends = cuts.map(cut => Math.min(cut, all.length)).sort((a, b) => a - b);
+      const copies = writer.takeCopies(ends);
+      expect(writer.byteLength).toBe(0);
+      expect(ends.map((end, i) => all.subarray(ends[i - 1] ?? 0, end).equals(copies[i]!))).not.toContain(false);
+    });
+    await fc.assert(property);
   });
 
   it('is taken once: nothing is pending afterwards', () => {
