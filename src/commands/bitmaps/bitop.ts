@@ -1,3 +1,4 @@
+import { copyBytes } from '../../lib/byte-range.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { NEVER } from '../../storage/records/record.ts';
@@ -66,55 +67,60 @@ function combine(
   }
   requireString(keys, length);
   keys.memory.hold(length);
-  const result = new Int32Array(Math.ceil(length / 4));
+  const words = new Int32Array(Math.ceil(length / 4));
+  const result = Buffer.from(words.buffer, 0, length);
   // A comparison takes the union first, so its first source comes last.
   const ordered = isComparison(operation) ? sources.toReversed() : sources;
-  const unionCount = isComparison(operation) ? sources.length - 1 : operation === 'not' ? 0 : 1;
-  const seen = new Int32Array(operation === 'one' ? WORDS_PER_STEP : 0);
+  const unionCount = isComparison(operation) ? sources.length - 1 : 0;
+  const seen = operation === 'one' ? new Int32Array(WORDS_PER_STEP) : undefined;
   // Block by block, applying all sources to each.
   const blocks = Math.ceil(length / BYTES_PER_STEP);
   const slice = (from: number, to: number): void => {
     keyspace.countSteps(COST_OF_BLOCK * (to - from));
     for (let i = from; i < to; i++) {
       const source = i % sources.length;
-      const start = Math.floor(i / sources.length) * WORDS_PER_STEP;
-      const block = result.subarray(start, start + WORDS_PER_STEP);
-      const words = wordsOf(ordered[source]!, start, block.length);
-      if (operation === 'one') keepUnique(block, words, source === 0 ? seen.fill(0) : seen);
-      else apply(source < unionCount ? 'or' : operation, block, words);
+      const start = Math.floor(i / sources.length) * BYTES_PER_STEP;
+      if (source === 0 && operation !== 'not' && seen === undefined) {
+        copyBlock(ordered[0]!, start, result, start);
+        continue;
+      }
+      const count = Math.ceil(Math.min(BYTES_PER_STEP, length - start) / 4);
+      operandBytes.fill(0, copyBlock(ordered[source]!, start, operandBytes, 0), 4 * count);
+      if (seen !== undefined) keepUnique(words, start / 4, count, source === 0 ? seen.fill(0) : seen);
+      else apply(source < unionCount ? 'or' : operation, words, start / 4, count);
     }
   };
   keys.inSlices(blocks * sources.length, slice, () => {
-    keys.put(destination, Buffer.from(result.buffer, 0, length), NEVER);
+    keys.put(destination, result, NEVER);
     reply.integer(length);
   });
 }
 
-const scratchBytes = new Uint8Array(BYTES_PER_STEP);
-const scratchWords = new Int32Array(scratchBytes.buffer);
+/** An aligned copy of the block of a source that is being applied, padded with zeros. */
+const operand = new Int32Array(WORDS_PER_STEP);
+const operandBytes = new Uint8Array(operand.buffer);
 
-/** An aligned copy of `count` words of a source, padded with zeros. Valid until the next call. */
-function wordsOf(source: Uint8Array, start: number, count: number): Int32Array {
-  const bytes = source.subarray(4 * start, 4 * (start + count));
-  scratchBytes.set(bytes);
-  scratchBytes.fill(0, bytes.length, 4 * count);
-  return scratchWords;
+/** Copies the part of a block that the source has. @returns its length. */
+function copyBlock(source: Uint8Array, start: number, to: Uint8Array, at: number): number {
+  const length = Math.max(0, Math.min(BYTES_PER_STEP, source.length - start));
+  copyBytes(source, start, to, at, length);
+  return length;
 }
 
-function apply(operation: Operation, block: Int32Array, source: Int32Array): void {
-  const { length } = block;
-  if (operation === 'not') for (let i = 0; i < length; i++) block[i] = ~source[i]!;
-  else if (operation === 'or') for (let i = 0; i < length; i++) block[i]! |= source[i]!;
-  else if (operation === 'xor') for (let i = 0; i < length; i++) block[i]! ^= source[i]!;
-  else if (operation === 'diff') for (let i = 0; i < length; i++) block[i] = source[i]! & ~block[i]!;
-  else if (operation === 'diff1') for (let i = 0; i < length; i++) block[i]! &= ~source[i]!;
-  else for (let i = 0; i < length; i++) block[i]! &= source[i]!;
+/** Combines `count` words of the result, from `at` on, with the operand. */
+function apply(operation: Operation, result: Int32Array, at: number, count: number): void {
+  if (operation === 'not') for (let i = 0; i < count; i++) result[at + i] = ~operand[i]!;
+  else if (operation === 'or') for (let i = 0; i < count; i++) result[at + i]! |= operand[i]!;
+  else if (operation === 'xor') for (let i = 0; i < count; i++) result[at + i]! ^= operand[i]!;
+  else if (operation === 'diff') for (let i = 0; i < count; i++) result[at + i] = operand[i]! & ~result[at + i]!;
+  else if (operation === 'diff1') for (let i = 0; i < count; i++) result[at + i]! &= ~operand[i]!;
+  else for (let i = 0; i < count; i++) result[at + i]! &= operand[i]!;
 }
 
-/** Leaves the bits in the block that exactly one source has had. @param seen the union of the earlier sources. */
-function keepUnique(block: Int32Array, source: Int32Array, seen: Int32Array): void {
-  for (let i = 0; i < block.length; i++) {
-    block[i] = (block[i]! & ~source[i]!) | (source[i]! & ~seen[i]!);
-    seen[i]! |= source[i]!;
+/** Like `apply`, and leaves the bits that exactly one source has had. @param seen the union of the earlier sources. */
+function keepUnique(result: Int32Array, at: number, count: number, seen: Int32Array): void {
+  for (let i = 0; i < count; i++) {
+    result[at + i] = (result[at + i]! & ~operand[i]!) | (operand[i]! & ~seen[i]!);
+    seen[i]! |= operand[i]!;
   }
 }
