@@ -45,7 +45,8 @@ function small(fill: Add | Line, ...lines: Line[]): PairedLoad {
     typeof fill === 'string'
       ? commandsOf([fill], SMALL_KEYS)
       : onEach(SMALL_KEYS, n => fill(`key:${n}:`, range(0, SMALL_ELEMENTS)));
-  return commandLoad({ fill: filling, commands: commandsOf(lines, SMALL_KEYS) }, { pipeline: 16, connections: 10 });
+  const set = { fill: filling, commands: commandsOf(lines, SMALL_KEYS) };
+  return { ...commandLoad(set, { pipeline: 16, connections: 10 }), minOperations: 200_000 };
 }
 
 /** On the keys `a` and `b`. Collections share half of their elements. */
@@ -61,6 +62,8 @@ function large(fill: Add | Commands, line: Line): PairedLoad {
 }
 
 const LONG_STRINGS = commandsOf(['SET a LONG', 'SET b LONG'], 1);
+/** These commands are so short that a few seconds would measure mostly V8's compilers. */
+const onLongStrings = (line: Line): PairedLoad => ({ ...large(LONG_STRINGS, line), minOperations: 10_000 });
 const LONG_STREAM = commandsOf(['XADD a * field # other value'], LARGE_ELEMENTS);
 const TEN_KEYS = range(0, 10).map(i => `K${i}`);
 const MSET = `MSET ${TEN_KEYS.map(key => `${key} 1234567`).join(' ')}`;
@@ -72,15 +75,15 @@ export const FAMILY_LOADS = {
     INCRBYFLOAT: small(ADD.string, 'INCRBYFLOAT K 0.25'),
     'MSET of 10': small(MSET, MSET),
     'MGET of 10': small(MSET, `MGET ${TEN_KEYS.join(' ')}`),
-    'SET of 100 kB': large(LONG_STRINGS, 'SET a LONG'),
-    'GET of 100 kB': large(LONG_STRINGS, 'GET a'),
-    'SETRANGE in 100 kB': large(LONG_STRINGS, 'SETRANGE a # text'),
+    'SET of 100 kB': onLongStrings('SET a LONG'),
+    'GET of 100 kB': onLongStrings('GET a'),
+    'SETRANGE in 100 kB': onLongStrings('SETRANGE a # text'),
   },
   bitmaps: {
     SETBIT: small(ADD.string, 'SETBIT K 9 1', 'SETBIT K 9 0'),
     BITFIELD: small(ADD.string, 'BITFIELD K INCRBY u8 8 1'),
-    'BITCOUNT of 100 kB': large(LONG_STRINGS, 'BITCOUNT a'),
-    'BITOP of 100 kB': large(LONG_STRINGS, 'BITOP XOR c a b'),
+    'BITCOUNT of 100 kB': onLongStrings('BITCOUNT a'),
+    'BITOP of 100 kB': onLongStrings('BITOP XOR c a b'),
   },
   keys: {
     EXPIRE: small(ADD.string, 'EXPIRE K 1000'),
