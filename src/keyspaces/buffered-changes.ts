@@ -4,13 +4,10 @@ import type { Disk, StagedChanges } from '../lib/ports/disk.ts';
 import { keyName } from '../protocol/redis/key-limits.ts';
 import { MAX_INLINE_VALUE } from '../storage/hash-table/record-layout.ts';
 import { COALESCED_KEYS, MIN_COALESCED_BYTES } from '../types/dataset/changes.ts';
-import { type Changes, LARGE_BYTES } from './record-table.ts';
+import type { Changes } from './record-table.ts';
 
 /** Once this much is staged, writes of medium size are coalesced by key. */
 const COALESCE_AFTER_BYTES = 2 << 20;
-
-/** Copying a value below `LARGE_BYTES` makes its flush faster, but copying many at once would block the node. */
-const MAX_COPIED_BYTES = 8 << 20;
 
 /** The keys of coalesced writes are on the heap, so long ones are staged sooner. */
 const MAX_COALESCED_KEY_BYTES = 8 << 20;
@@ -116,14 +113,7 @@ export class BufferedChanges implements Changes {
   release(): void {
     this.#stageHeld();
     this.#staged.commit();
-    let tailBytes = 0;
-    for (const [name, { value, tail }] of this.#latest) {
-      const key = Buffer.from(name, 'latin1');
-      tailBytes += tail?.length ?? 0;
-      if (tail === undefined || tail.length >= LARGE_BYTES || tailBytes > MAX_COPIED_BYTES)
-        this.#disk.put(key, value, tail);
-      else this.#disk.put(key, Buffer.concat([value, tail]));
-    }
+    for (const [name, { value, tail }] of this.#latest) this.#disk.put(Buffer.from(name, 'latin1'), value, tail);
     this.#reset();
   }
 

@@ -49,19 +49,23 @@ export class BlockWriter {
     return this.#length;
   }
 
-  /** @param tailBytes how much of the value the caller keeps elsewhere (`BatchWriter`). */
-  add(operation: BatchOperation, key: Uint8Array, value: Uint8Array, tailBytes = 0): void {
+  /**
+   * @param tail the end of the value.
+   * @param omittedBytes how much of the value follows that, and is kept elsewhere (`BatchWriter`).
+   */
+  add(operation: BatchOperation, key: Uint8Array, value: Uint8Array, tail?: Uint8Array, omittedBytes = 0): void {
     const keyBytes = key.length;
-    const valueBytes = value.length;
+    const valueBytes = value.length + (tail?.length ?? 0);
     let at = this.#length;
     const end = at + HEADER_BYTES + keyBytes + valueBytes + CHECKSUM_BYTES;
     const block = this.#blockOf(end);
     block[at] = CODES[operation];
     block.writeUInt32LE(keyBytes, at + 1);
-    block.writeUInt32LE(valueBytes + tailBytes, at + 5);
+    block.writeUInt32LE(valueBytes + omittedBytes, at + 5);
     at += HEADER_BYTES;
     copy(key, block, at);
     copy(value, block, at + keyBytes);
+    if (tail !== undefined) block.set(tail, at + keyBytes + value.length);
     // A reused block may hold stale data here, which must not reach the disk.
     block.writeUInt32LE(0, end - CHECKSUM_BYTES);
     this.#length = end;

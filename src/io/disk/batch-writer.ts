@@ -5,6 +5,10 @@ import { type BatchOperation, BlockWriter, CHECKSUM_BYTES, type FilledBlock } fr
 
 /** A block is closed at this size, so that a large batch is never reallocated as a whole. */
 const BLOCK_BYTES = 4 << 20;
+/** Copying a shorter tail makes the flush faster, because a batch of one block takes one system call. */
+const MIN_REFERENCED_BYTES = 1 << 20;
+/** A larger batch copies no more tails: many at once would block the node. */
+const MAX_COPYING_BYTES = 8 << 20;
 
 /** A batch of changes for the WAL: the bytes of `parts`, then those of the block. */
 export interface Batch extends FilledBlock {
@@ -32,7 +36,8 @@ export class BatchWriter {
 
   put(key: Uint8Array, value: Uint8Array, tail?: Uint8Array): void {
     assertOwn(key);
-    if (tail === undefined) this.add('put', key, value);
+    if (tail === undefined || (tail.length < MIN_REFERENCED_BYTES && this.byteLength < MAX_COPYING_BYTES))
+      this.add('put', key, value, tail);
     else this.addLarge(key, value, tail);
   }
 
@@ -56,15 +61,15 @@ export class BatchWriter {
     if (this.#block.length >= BLOCK_BYTES) this.#addParts(this.#closeBlock());
   }
 
-  add(operation: BatchOperation, key: Uint8Array, value: Uint8Array): void {
-    this.#block.add(operation, key, value);
+  add(operation: BatchOperation, key: Uint8Array, value: Uint8Array, tail?: Uint8Array): void {
+    this.#block.add(operation, key, value, tail);
     this.#count++;
     if (this.#block.length >= BLOCK_BYTES) this.#addParts(this.#closeBlock());
   }
 
   /** Adds a `put` whose value ends with `tail`, which must never change again. */
   addLarge(key: Uint8Array, value: Uint8Array, tail: Uint8Array): void {
-    this.#block.add('put', key, value, tail.length);
+    this.#block.add('put', key, value, undefined, tail.length);
     this.#count++;
     const closed = this.#closeBlock();
     this.#addParts(closed.subarray(0, -CHECKSUM_BYTES), tail, closed.subarray(-CHECKSUM_BYTES));

@@ -131,7 +131,7 @@ export interface Disk {
   /**
    * Adds a change to the open batch. Key and value are copied before the call returns.
    *
-   * @param tail the end of a large value. It is kept by reference and must never change again.
+   * @param tail the end of a large value. It may be kept by reference, and must never change again.
    */
   put(key: Uint8Array, value: Uint8Array, tail?: Uint8Array): void;
   delete(key: Uint8Array): void;

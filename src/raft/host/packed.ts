@@ -8,7 +8,7 @@ import type { Message } from '../messages.ts';
 const packr = new Packr({ useRecords: false, mapsAsObjects: true });
 
 /** A command of this size is not copied on its way to the disk or the bus. */
-export const LARGE_COMMAND_BYTES = 1 << 20;
+export const LARGE_COMMAND_BYTES = 128 << 10;
 
 /** MessagePack's type bytes for binary data with a length of one and of four bytes. */
 const BIN_8 = 0xc4;
