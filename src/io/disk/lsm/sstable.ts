@@ -25,7 +25,7 @@ export const BLOCK_BYTES = 64 << 10;
 /** Indexes stay in memory. This keeps them below 1 % of the data. */
 export const INDEX_KEY_BYTES = 256;
 const FOOTER_BYTES = 8;
-const VERIFY_WINDOW_BYTES = 1 << 20;
+const VERIFY_WINDOW_BYTES = 256 << 10;
 
 export const TABLE_NAME = /^(\d+)\.table$/;
 

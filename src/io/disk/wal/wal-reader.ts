@@ -3,6 +3,7 @@ import { crc32 } from 'node:zlib';
 import { free } from '../../../lib/own-bytes.ts';
 import { isSmallContainer, isTightContainer } from '../../startup/small-container.ts';
 import { endOfEntry, type FilledBlock } from '../batch-block.ts';
+import { SpareBlock } from './spare-block.ts';
 import { HAS_NEXT, HAS_PREVIOUS, RECORD_HEADER_BYTES, type Segment, segmentPath } from './wal-segment.ts';
 
 /*
@@ -10,12 +11,14 @@ import { HAS_NEXT, HAS_PREVIOUS, RECORD_HEADER_BYTES, type Segment, segmentPath 
  * have 4 GiB. `checkSegment` finds the complete batches, and `blocksOf` reads their entries.
  */
 
-/** The size of one read from the file. */
-const WINDOW_BYTES = 1 << 20;
+/** The size of one read from the file. It stays in the CPU cache, and glibc reuses its memory. */
+const WINDOW_BYTES = 120 << 10;
 /** How much of the WAL is sorted into one run. With more, runs are fewer and a restart takes longer. */
 export const CHECKPOINT_BYTES = isSmallContainer() ? 8 << 20 : isTightContainer() ? 16 << 20 : 32 << 20;
 /** The most that is sorted in memory, unless a single entry is larger. The last segment of a checkpoint fits too. */
 const BLOCK_BYTES = 1.5 * CHECKPOINT_BYTES;
+
+const spare = new SpareBlock(BLOCK_BYTES);
 
 /** The bytes [`from`, `to`) of a segment's file. */
 interface Extent {
@@ -96,7 +99,7 @@ export function* blocksOf(
   blockBytes = BLOCK_BYTES,
 ): Generator<FilledBlock> {
   let unread = segments.flatMap(({ extents }) => extents).reduce((sum, { from, to }) => sum + to - from, 0);
-  let block = Buffer.allocUnsafeSlow(Math.min(unread, blockBytes));
+  let block = spare.take(Math.min(unread, blockBytes));
   let filled = 0;
   try {
     for (const bytes of payloadsOf(directory, segments)) {
@@ -117,7 +120,7 @@ export function* blocksOf(
     }
     yield { block, length: filled };
   } finally {
-    free(block);
+    spare.keep(block);
   }
 }
 
