@@ -5,7 +5,7 @@ import { collectDeadBuffers } from '../io/process/dead-buffers.ts';
 import { Failure } from '../io/process/failure.ts';
 import { releaseMemoryWhenIdle } from '../io/process/idle-memory.ts';
 import { releaseMemoryUnderPressure } from '../io/process/memory-pressure.ts';
-import { restartProcess, tuneV8 } from '../io/process/process-tuning.ts';
+import { optimizeEarly, restartProcess, tuneV8 } from '../io/process/process-tuning.ts';
 import { onStopSignals } from '../io/process/signals.ts';
 import { DataDirError } from '../io/startup/data-dir.ts';
 import { openNode, stopNode } from '../io/startup/open-node.ts';
@@ -66,17 +66,22 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
   // Node.js does it at exit: too late for the other nodes of a local cluster, and never after a crash.
   flushCompileCache();
   const { clients, server } = running.core;
-  tuneV8(server.keyspaces().every(({ policy }) => policy === 'strong'));
+  tuneV8();
   releaseMemoryWhenIdle(
     () => clients.counters.totalNetInputBytes + clients.counters.totalNetOutputBytes,
     () => sum(server.keyspaces().map(({ reservedBytes }) => reservedBytes)),
   );
   running.shutdownRequested.then(() => stop('SHUTDOWN'));
   let failure: unknown;
-  Promise.resolve(options.whenListening(running, stopping.signal)).catch((error: unknown) => {
-    if (!stopping.signal.aborted) failure = error;
-    stop('the start has failed');
-  });
+  Promise.resolve(options.whenListening(running, stopping.signal)).then(
+    () => {
+      if (server.keyspaces().every(({ policy }) => policy === 'strong')) optimizeEarly();
+    },
+    (error: unknown) => {
+      if (!stopping.signal.aborted) failure = error;
+      stop('the start has failed');
+    },
+  );
   exitDespiteThread(() => running.mayHaveBlockedThread);
   const reason = await Promise.race([stopped.promise, running.turnedAway]);
   // A configuration on standard input cannot be read again.

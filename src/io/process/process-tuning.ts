@@ -58,15 +58,23 @@ const EARLY_OPTIMIZATION = ['--invocation-count-for-maglev=100', '--invocation-c
  * Pretenuring is off, because one burst would make V8 allocate all later requests in the old generation.
  *
  * Call this after startup: with these flags V8 rejects all cached code, including that of Node.js itself.
- *
- * @param optimizesEarly for a node that runs much code only once per log entry, which V8 would take minutes to optimize.
  */
-export function tuneV8(optimizesEarly: boolean): void {
-  const flags = isSmallContainer()
-    ? ['--heap-growing-percent=30', '--no-maglev']
-    : ['--heap-growing-percent=100', ...(optimizesEarly ? EARLY_OPTIMIZATION : [])];
+export function tuneV8(): void {
+  const flags = isSmallContainer() ? ['--heap-growing-percent=30', '--no-maglev'] : ['--heap-growing-percent=100'];
+  setFlags([...flags, '--no-allocation-site-pretenuring']);
+}
+
+/**
+ * For a node that runs much code only once per log entry, which V8 would take minutes to optimize. Call this after a
+ * first load, whose code would not run again.
+ */
+export function optimizeEarly(): void {
+  if (!isSmallContainer()) setFlags(EARLY_OPTIMIZATION);
+}
+
+function setFlags(flags: readonly string[]): void {
   const { setFlagsFromString } = process.getBuiltinModule('node:v8');
-  for (const flag of [...flags, '--no-allocation-site-pretenuring']) if (!isGiven(flag)) setFlagsFromString(flag);
+  for (const flag of flags) if (!isGiven(flag)) setFlagsFromString(flag);
 }
 
 /** Whether Node.js was started with this flag, whatever its value. */

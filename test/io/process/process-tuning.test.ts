@@ -74,7 +74,10 @@ it('coterie start runs with the flags of Node.js that it needs', SLOW, async () 
 });
 
 it.for(['256mb', '4gb'])('V8 knows the flags that are set after startup, with %s', SLOW, limit => {
-  const program = `process.env.COTERIE_MEMORY_LIMIT = '${limit}'; (await import(${MODULE})).tuneV8(true);`;
+  const program = `process.env.COTERIE_MEMORY_LIMIT = '${limit}';
+    const { optimizeEarly, tuneV8 } = await import(${MODULE});
+    tuneV8();
+    optimizeEarly();`;
   const script = `"$0" --input-type=module --no-warnings --eval "$1" 2>&1`;
   expect(execFileSync('sh', ['-c', script, process.execPath, program], { encoding: 'utf8' })).toBe('');
 });
