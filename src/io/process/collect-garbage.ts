@@ -11,6 +11,8 @@ function collector(): Collect {
   // The flag takes effect in contexts that are created afterwards.
   setFlagsFromString('--expose-gc');
   exposed = runInNewContext('gc') as Collect;
+  // V8 rejects cached code while the flag is set.
+  setFlagsFromString('--no-expose-gc');
   return exposed;
 }
 

@@ -36,6 +36,8 @@ const DESCRIPTOR_PATH = /\/(dev|proc\/self)\/fd\//;
 export function restartTuned(): void {
   const missing = NODE_FLAGS.filter(flag => !isGiven(flag));
   if (missing.length > 0) restartProcess(missing);
+  // The heap has its limits now. While this flag differs from its default, V8 rejects the cached code of Node.js.
+  process.getBuiltinModule('node:v8').setFlagsFromString('--initial-old-space-size=0');
 }
 
 /** Replaces this process by one with the same arguments, and these flags for Node.js. Returns if that is impossible. */

@@ -65,6 +65,16 @@ describe('restartTuned', SLOW, () => {
   });
 });
 
+it('Neither the tuning at startup nor a collection makes V8 reject cached code', SLOW, () => {
+  const collector = JSON.stringify(new URL('../../../src/io/process/collect-garbage.ts', import.meta.url));
+  const tagAfter = (program: string): string => {
+    const print = "console.log(process.getBuiltinModule('node:v8').cachedDataVersionTag())";
+    return String(execFileSync(process.execPath, ['--input-type=module', '--eval', `${program}; ${print}`]));
+  };
+  const tuning = `(await import(${MODULE})).restartTuned(); (await import(${collector})).collectYoungGarbage()`;
+  expect(tagAfter(tuning)).toBe(tagAfter(''));
+});
+
 it('coterie start runs with the flags of Node.js that it needs', SLOW, async () => {
   const node = new CoterieProcess(['start', '--port', '0', '--bus-port', '0']);
   onTestFinished(() => void node.child.kill('SIGKILL'));
