@@ -14,11 +14,11 @@ it('A kept block serves one later request, even a slightly larger one', () => {
   expect(second.buffer.detached).toBe(false);
 });
 
-it('A block is freed after a second, when it is too small, and at once if it is too large', () => {
+it('A block is freed after five seconds, when it is too small, and at once if it is too large', () => {
   const spare = new SpareBlock(1_000);
   const [unused, small, large] = [100, 100, 1_001].map(bytes => spare.take(bytes));
   spare.keep(unused!);
-  vi.advanceTimersByTime(1_000);
+  vi.advanceTimersByTime(5_000);
   expect(unused!.buffer.detached).toBe(true);
   spare.keep(small!);
   spare.take(200);

@@ -1,11 +1,11 @@
 import { free } from '../../../lib/own-bytes.ts';
 
-const KEPT_MS = 1_000;
+const KEPT_MS = 5_000;
 /** The next request is often a little larger. Memory that is never touched costs nothing. */
 const HEADROOM = 1.25;
 
 /**
- * Keeps a large buffer for a moment after its use. Under heavy writes one checkpoint follows the other, and the page
+ * Keeps a large buffer for a few seconds after its use. Under heavy writes one checkpoint follows the other, and the page
  * faults of a new buffer take longer than reading the WAL into it.
  */
 export class SpareBlock {
