@@ -17,6 +17,12 @@ export function viewOf({ bytes, start, end }: ByteRange): Buffer {
   return bytes.subarray(start, end);
 }
 
+/** Like `a.equals(b)`, which calls into the runtime even if the lengths or the last bytes differ. */
+export function areEqual(a: Buffer, b: Buffer): boolean {
+  const { length } = a;
+  return a === b || (length === b.length && (length === 0 || (a[length - 1] === b[length - 1] && a.equals(b))));
+}
+
 /** If the two ranges overlap, `at` must not be after `start`. */
 export function copyBytes(from: Uint8Array, start: number, to: Uint8Array, at: number, length: number): void {
   if (length > SHORT_WHOLE && length === from.length) to.set(from, at);

@@ -1,10 +1,14 @@
 import { assert } from '../../lib/assert.ts';
+import { areEqual } from '../../lib/byte-range.ts';
 import { type HashKey, halfSipHash } from '../../lib/half-sip-hash.ts';
 
 const ANY_KEY: HashKey = [0, 0];
 
 /** A 32-bit hash and a key's index must fit into the 53 bits of a safe integer. */
 const MAX_KEYS = 2 ** 21;
+
+/** Up to this many keys, comparing all pairs is faster than sorting. */
+const MAX_PAIRWISE_KEYS = 8;
 
 /**
  * Finds the last occurrence of each key in a command; only that one is written. Two concurrent writes of a key could
@@ -18,7 +22,7 @@ const MAX_KEYS = 2 ** 21;
  */
 export function lastOccurrences(args: readonly Buffer[], step: 1 | 2): number[] {
   const count = Math.ceil((args.length - 1) / step);
-  if (count === 1) return [1];
+  if (count <= MAX_PAIRWISE_KEYS) return lastByPairs(args, step);
   assert(count <= MAX_KEYS, `Cannot sort ${count} keys: the limit is ${MAX_KEYS}`);
   const entries = new Float64Array(count);
   for (let i = 0; i < count; i++) entries[i] = (halfSipHash(args[1 + i * step]!, ANY_KEY) >>> 0) * MAX_KEYS + i;
@@ -40,6 +44,18 @@ export function lastOccurrences(args: readonly Buffer[], step: 1 | 2): number[] 
   }
   const found: number[] = [];
   for (let index = 1; index < args.length; index += step) if (isFound[index] === 1) found.push(index);
+  return found;
+}
+
+/** Like `lastOccurrences`, for a few keys. */
+function lastByPairs(args: readonly Buffer[], step: 1 | 2): number[] {
+  const found: number[] = [];
+  for (let index = 1; index < args.length; index += step) {
+    const key = args[index]!;
+    let later = index + step;
+    while (later < args.length && !areEqual(args[later]!, key)) later += step;
+    if (later >= args.length) found.push(index);
+  }
   return found;
 }
 

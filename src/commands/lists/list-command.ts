@@ -1,3 +1,4 @@
+import { copyOfRange } from '../../lib/byte-range.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { List } from '../../types/collections/interfaces.ts';
@@ -33,7 +34,8 @@ export function push(list: List, end: End, element: Uint8Array): void {
 /** Pops an element from a non-empty list. @returns a copy. */
 export function pop(list: List, end: End): Buffer {
   const position = end === 'left' ? 0 : list.size - 1;
-  const element = Buffer.from(list.at(position)!);
+  const stored = list.at(position)!;
+  const element = copyOfRange(stored, 0, stored.length);
   list.remove(position, 1);
   return element;
 }

@@ -85,8 +85,8 @@ const LREM: DatasetCommand = {
     let removed = 0;
     const isEnough = (found: readonly number[]): boolean => {
       const due = found.slice(0, wanted - removed);
-      removeAll(list, due);
       removed += due.length;
+      removeAll(list, due);
       return removed === wanted;
     };
     const search = { element: args[3]!, end: count < 0 ? 'right' : 'left' } as const;
@@ -105,10 +105,10 @@ const LREM: DatasetCommand = {
   },
 };
 
-/** Removes each run of adjacent positions in one call. */
-function removeAll(list: List, positions: readonly number[]): void {
+/** Removes each run of adjacent positions in one call. @param left ascending or descending; it is emptied. */
+function removeAll(list: List, left: number[]): void {
   // Back to front, so that the remaining positions stay valid.
-  const left = positions.toSorted((a, b) => a - b);
+  if (left.length > 1 && left[0]! > left[1]!) left.reverse();
   while (left.length > 0) {
     const last = left.pop()!;
     let first = last;

@@ -20,11 +20,19 @@ export function parseInt64(text: string): number | undefined {
 /** The sum of two integers with this many digits is still exact as a double. */
 const SHORT_DIGITS = 15;
 
+/** Some integers with this many digits are safe, such as a Unix time in microseconds. */
+const SAFE_DIGITS = 16;
+
 /** Like `parseInt64` for integers of up to 15 digits, without allocating. Undefined for anything else. */
 export function parseShortInteger(bytes: Uint8Array): number | undefined {
+  return parseDigits(bytes, SHORT_DIGITS);
+}
+
+/** The result may be inexact if it is not a safe integer. */
+function parseDigits(bytes: Uint8Array, maxDigits: number): number | undefined {
   const { length } = bytes;
   const first = bytes[0] === MINUS ? 1 : 0;
-  if (length === first || length - first > SHORT_DIGITS || (bytes[first] === ZERO && length > 1)) return undefined;
+  if (length === first || length - first > maxDigits || (bytes[first] === ZERO && length > 1)) return undefined;
   let value = 0;
   for (let at = first; at < length; at++) {
     const digit = bytes[at]! - ZERO;
@@ -56,5 +64,6 @@ export const MAX_INTEGER_BYTES = 20;
 /** Parses a canonical 64-bit integer (Redis's `string2ll`), rounded to a double; undefined if invalid. */
 export function parseInteger(argument: Buffer): number | undefined {
   if (argument.length > MAX_INTEGER_BYTES) return undefined;
-  return parseShortInteger(argument) ?? parseInt64(argument.toString('latin1'));
+  const integer = parseDigits(argument, SAFE_DIGITS);
+  return Number.isSafeInteger(integer) ? integer : parseInt64(argument.toString('latin1'));
 }

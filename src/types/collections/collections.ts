@@ -1,5 +1,5 @@
 import { assert } from '../../lib/assert.ts';
-import { type ByteRange, rangeOf, viewOf } from '../../lib/byte-range.ts';
+import { areEqual, type ByteRange, rangeOf, viewOf } from '../../lib/byte-range.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { NEVER } from '../../storage/records/record.ts';
@@ -98,7 +98,7 @@ export class Collections implements CollectionHost {
   open<T extends CollectionType>(key: Buffer, type: T): Opened[T] {
     for (let i = this.#changed.length - 1; i >= 0; i--) {
       const changed = this.#changed[i]!;
-      if (!changed.key.equals(key)) continue;
+      if (!areEqual(changed.key, key)) continue;
       if (changed.type !== type) throw new CommandError(WRONG_TYPE);
       return changed.typed as Opened[T];
     }

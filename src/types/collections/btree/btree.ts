@@ -73,6 +73,26 @@ export class BTree {
     return { page, slot, path, isFound: false, first: first | 0, second: second | 0 };
   }
 
+  /**
+   * Like `find` with `SORTED_KEYS`, without a descent. So the cursor has no path, and serves only to read and to
+   * `overwrite`. @returns undefined if the key sorts after the first leaf.
+   */
+  findInFirstLeaf(key: Uint8Array): Cursor | undefined {
+    const leaf = this.#branches.leaf.open(this.first);
+    const first = wordOfKey(key, 0);
+    const second = wordOfKey(key, 1);
+    if (leaf.size === 0 || leaf.compare(leaf.size - 1, first, second, key) < 0) return undefined;
+    const slot = leaf.search(first, second, key);
+    return {
+      page: this.first,
+      slot: slot < 0 ? ~slot : slot,
+      path: undefined,
+      isFound: slot >= 0,
+      first: 0,
+      second: 0,
+    };
+  }
+
   /** For `RANKING`. */
   findByScore(score: number, key: Uint8Array): Cursor {
     return this.#branches.find(this.header, firstWordOf(score), secondWordOf(score), key);
@@ -116,9 +136,8 @@ export class BTree {
   visit(from: number, count: number, each: (leaf: Leaf, slot: number) => void): void {
     if (from >= this.size || count <= 0) return;
     this.#visitFrom(this.at(from), (leaf, slot, visited) => {
-      if (visited === count) return false;
       each(leaf, slot);
-      return true;
+      return visited + 1 !== count;
     });
   }
 
@@ -192,12 +211,17 @@ export class BTree {
         added.setLargePages(slot - start, this.#pageFor(from.keyAt(slot)), this.#pageFor(from.valueAt(slot)));
   }
 
+  /** `Leaf.overwrite` at a cursor. */
+  overwrite({ page, slot }: Cursor, part: Uint8Array): boolean {
+    return this.#openToChange(page).overwrite(slot, part);
+  }
+
   /** Replaces the value that a search has found, or an element of a list. */
   replace(cursor: Cursor, key: Uint8Array, value: Uint8Array = NO_BYTES): void {
     const { page, slot } = cursor;
-    const leaf = this.#openToChange(page);
     const { hasValue } = this.#layout;
-    if (leaf.overwrite(slot, hasValue ? value : key)) return;
+    if (this.overwrite(cursor, hasValue ? value : key)) return;
+    const leaf = this.#branches.leaf.open(page);
     const keyPage = leaf.keyPageAt(slot);
     const replaced = hasValue ? leaf.valuePageAt(slot) : keyPage;
     this.header.addToContent(-leaf.contentBytesAt(slot));
@@ -263,10 +287,14 @@ export class BTree {
     if (bytes > leafBytes && leaf.size > 1) return false;
     // A list grows at its ends, so its leaves fill quickly and are doubled. So does the last leaf of a long stream,
     // which gets its full size at once. Other leaves grow slowly.
-    const isTail = this.#layout === SORTED_KEYS && leaf.next === NO_PAGE && this.contentBytes > LONG_LEAVES * leafBytes;
+    const isTail = leaf.next === NO_PAGE && this.#isLongStream;
     const most = isTail ? leafBytes : this.#layout.sortWords === 0 ? Math.min(2 * bytes, leafBytes) : 0;
     this.#rebuild(page, leaf, leaf.size, Math.max(bytes + (bytes >> 3), most));
     return true;
+  }
+
+  get #isLongStream(): boolean {
+    return this.#layout === SORTED_KEYS && this.contentBytes > LONG_LEAVES * this.#table.leafBytes;
   }
 
   /** Moves the leaf to a new block, keeping its first `count` slots. */
@@ -291,7 +319,14 @@ export class BTree {
     let moved = HEADER_BYTES;
     for (let slot = start; slot < size; slot++) moved += leaf.bytesAt(slot);
     const left = leaf.usedBytes + HEADER_BYTES - moved;
-    this.#addLeaf(cursor, leaf, start, size, moved);
+    // The last leaf of a stream is about to fill up.
+    this.#addLeaf(
+      cursor,
+      leaf,
+      start,
+      size,
+      isAtEnd && this.#isLongStream ? Math.max(moved, this.#table.leafBytes) : moved,
+    );
     this.#rebuild(page, leaf, start, left);
   }
 

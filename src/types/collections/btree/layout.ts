@@ -32,6 +32,7 @@ export const LAYOUTS: readonly Layout[] = [ITEMS, MEMBERS, FIELDS, SCORES, RANKI
 
 /** A sort word of a key: four of its bytes as an integer, padded with zeros. */
 export function wordOfKey(key: Uint8Array, index: number): number {
-  const at = 4 * index;
-  return (((key[at] ?? 0) << 24) | ((key[at + 1] ?? 0) << 16) | ((key[at + 2] ?? 0) << 8) | (key[at + 3] ?? 0)) >>> 0;
+  let word = 0;
+  for (let at = 4 * index; at < 4 * index + 4; at++) word = (word << 8) | (at < key.length ? key[at]! : 0);
+  return word >>> 0;
 }

@@ -1,7 +1,7 @@
 import { assert } from '../../../lib/assert.ts';
 import { copyBytes } from '../../../lib/byte-range.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
-import type { BlockRef } from '../../../storage/allocator/slab-page.ts';
+import type { BlockRef, SlabPage } from '../../../storage/allocator/slab-page.ts';
 import { digestWith } from '../../dataset/running-digest.ts';
 import { NO_PAGE, type PageMemory, type PageNumber } from '../pages/page-memory.ts';
 import { HAS_LARGE_KEY, HAS_LARGE_VALUE, LENGTH_MASK, LONG_KEY, OFFSET_SHIFT, SIZE_MASK } from './entry.ts';
@@ -31,6 +31,7 @@ export class Leaf {
   readonly #memory: PageMemory;
   /** Words per slot. */
   readonly #stride: number;
+  #page: SlabPage | undefined;
   #words: Uint32Array = NO_WORDS;
   #bytes: Buffer = NO_BYTES;
   /** Index of the leaf in `#words`. */
@@ -56,6 +57,7 @@ export class Leaf {
     const page = this.#memory.slab.pageOf(block);
     // Storing a reference costs a write barrier, and the view is often on this page already.
     if (this.#words !== page.words) {
+      this.#page = page;
       this.#words = page.words;
       this.#bytes = page.bytes;
     }
@@ -115,7 +117,7 @@ export class Leaf {
   keyAt(slot: number): Buffer {
     this.#read(slot);
     if ((this.#flags & HAS_LARGE_KEY) !== 0) return this.#memory.largeAt(this.#bytes.readUInt32BE(this.#keyFrom));
-    return this.#bytes.subarray(this.#keyFrom, this.#keyTo);
+    return this.#page!.view(this.#keyFrom, this.#keyTo - this.#keyFrom);
   }
 
   /** Compares in place, which takes a third of the time of `keyAt`. */
@@ -131,7 +133,7 @@ export class Leaf {
   valueAt(slot: number): Buffer {
     this.#read(slot);
     if ((this.#flags & HAS_LARGE_VALUE) !== 0) return this.#memory.largeAt(this.#bytes.readUInt32BE(this.#keyTo));
-    return this.#bytes.subarray(this.#keyTo, this.#end);
+    return this.#page!.view(this.#keyTo, this.#end - this.#keyTo);
   }
 
   /** The key's overflow page, or `NO_PAGE`. */

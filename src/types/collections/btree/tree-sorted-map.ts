@@ -6,7 +6,7 @@ import { SingleTree } from './single-tree.ts';
 
 const KEY_BYTES = 20;
 
-/** A large sorted map: a tree ordered by key. */
+/** A large sorted map: a tree ordered by key. Most searches are for a stream's state and groups, which sort first. */
 export class TreeSortedMap extends SingleTree implements SortedMap {
   constructor(table: PageTable, trees?: readonly BTree[]) {
     super(trees?.[0] ?? new BTree(table, SORTED_KEYS), KEY_BYTES);
@@ -17,11 +17,15 @@ export class TreeSortedMap extends SingleTree implements SortedMap {
   }
 
   get(key: Uint8Array): Buffer | undefined {
-    const cursor = this.tree.find(key);
+    const cursor = this.tree.findInFirstLeaf(key) ?? this.tree.find(key);
     return cursor.isFound ? this.tree.valueAt(cursor) : undefined;
   }
 
   set(key: Uint8Array, value: Uint8Array, isLikelyLast = false): boolean {
+    if (!isLikelyLast) {
+      const held = this.tree.findInFirstLeaf(key);
+      if (held?.isFound && this.tree.overwrite(held, value)) return false;
+    }
     const cursor = isLikelyLast ? this.tree.findFromEnd(key) : this.tree.find(key);
     if (cursor.isFound) this.tree.replace(cursor, key, value);
     else this.tree.insert(cursor, key, value);
@@ -37,7 +41,7 @@ export class TreeSortedMap extends SingleTree implements SortedMap {
   }
 
   countBefore(key: Uint8Array): number {
-    return this.tree.positionOf(this.tree.find(key));
+    return this.tree.positionOf(this.tree.findInFirstLeaf(key) ?? this.tree.find(key));
   }
 
   visit(from: number, count: number, each: (key: Buffer, value: Buffer) => void): void {

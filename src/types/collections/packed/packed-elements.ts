@@ -166,6 +166,16 @@ export class PackedElements implements ByteRange {
     return true;
   }
 
+  /** Like `Buffer.compare` of the element at an offset and another, without a view. */
+  compare(at: number, element: Uint8Array): number {
+    const { bytes } = this;
+    const length = this.#lengthAt(at);
+    const from = this.start + at + (length < LONG ? 1 : 3);
+    const shorter = Math.min(length, element.length);
+    for (let i = 0; i < shorter; i++) if (bytes[from + i] !== element[i]) return bytes[from + i]! - element[i]!;
+    return length - element.length;
+  }
+
   #sizeOf(element: Uint8Array | undefined): number {
     return element === undefined ? 0 : packedBytes(element.length) + this.#tailBytes;
   }
@@ -185,8 +195,10 @@ export class PackedElements implements ByteRange {
   /** Shifts the bytes from offset `from` on to offset `to`, making a working copy first if necessary. */
   #resize(from: number, to: number): void {
     const end = this.length + to - from;
-    if (this.#isOwn && end <= this.bytes.length) this.bytes.copyWithin(to, from, this.length);
-    else {
+    if (this.#isOwn && end <= this.bytes.length) {
+      // Even an empty `copyWithin` is a call into the runtime.
+      if (from !== to && from < this.length) this.bytes.copyWithin(to, from, this.length);
+    } else {
       const grown = end <= recycled.length ? recycled : Buffer.allocUnsafe(end + (end >>> 2) + SPARE_BYTES);
       recycled = NO_BYTES;
       copyBytes(this.bytes, this.start, grown, 0, Math.min(from, to));

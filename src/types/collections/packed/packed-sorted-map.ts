@@ -4,7 +4,10 @@ import { PackedHash } from './packed-hash.ts';
 /** A small sorted map: keys in order, each followed by its value. */
 export class PackedSortedMap extends PackedHash implements SortedMap {
   protected override insertionOffset(key: Uint8Array): number {
-    return this.elements.offsetOf(2 * this.countBefore(key));
+    const { elements } = this;
+    let at = elements.offsetOf(0);
+    while (elements.has(at) && elements.compare(at, key) < 0) at = elements.next(elements.next(at));
+    return at;
   }
 
   get contentBytes(): number {
@@ -19,7 +22,7 @@ export class PackedSortedMap extends PackedHash implements SortedMap {
     const { elements } = this;
     let count = 0;
     for (let at = elements.offsetOf(0); elements.has(at); at = elements.next(elements.next(at))) {
-      if (Buffer.compare(elements.at(at), key) >= 0) break;
+      if (elements.compare(at, key) >= 0) break;
       count++;
     }
     return count;

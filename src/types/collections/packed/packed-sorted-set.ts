@@ -4,6 +4,9 @@ import { PackedElements } from './packed-elements.ts';
 
 export const SCORE_BYTES = 8;
 
+/** Scratch space for a binary search: the offset of each member, then the end. */
+const offsets: number[] = [];
+
 /** A small sorted set: its members in order, each with its score. */
 export class PackedSortedSet implements SortedSet {
   readonly elements: PackedElements;
@@ -28,7 +31,7 @@ export class PackedSortedSet implements SortedSet {
       if (this.#scoreAt(held) === score) return false;
       elements.replace(held, elements.next(held), -1);
     }
-    const at = this.#firstAfter(score, member);
+    const at = offsets[this.#search(score, member)]!;
     elements.replace(at, at, 1, member);
     elements.writeDouble(elements.tailAt(at), score);
     return held < 0;
@@ -52,15 +55,12 @@ export class PackedSortedSet implements SortedSet {
   }
 
   countBelow(score: number, orEqual: boolean): number {
-    return this.#countWhile(at => {
-      const held = this.#scoreAt(at);
-      return held < score || (orEqual && held === score);
-    });
+    return this.#search(score, orEqual);
   }
 
   countBefore(member: Uint8Array, orEqual: boolean): number {
     return this.#countWhile(at => {
-      const order = Buffer.compare(this.elements.at(at), member);
+      const order = this.elements.compare(at, member);
       return order < 0 || (orEqual && order === 0);
     });
   }
@@ -84,15 +84,26 @@ export class PackedSortedSet implements SortedSet {
     return this.elements.doubleAt(this.elements.tailAt(at));
   }
 
-  /** The offset of the first member that sorts after this one. */
-  #firstAfter(score: number, member: Uint8Array): number {
+  /**
+   * Counts the members before a score, and fills `offsets`. Skipping a member is much cheaper than reading its score.
+   *
+   * @param tie which members with that very score count: all, none, or those that sort before a member.
+   */
+  #search(score: number, tie: boolean | Uint8Array): number {
     const { elements } = this;
-    let at = elements.offsetOf(0);
-    for (; elements.has(at); at = elements.next(at)) {
+    let high = this.size;
+    offsets[0] = elements.offsetOf(0);
+    for (let i = 0, at = offsets[0]; i < high; offsets[++i] = at) at = elements.next(at);
+    let low = 0;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const at = offsets[middle]!;
       const held = this.#scoreAt(at);
-      if (held > score || (held === score && Buffer.compare(elements.at(at), member) > 0)) break;
+      const isBefore = held === score ? (typeof tie === 'boolean' ? tie : elements.compare(at, tie) < 0) : held < score;
+      if (isBefore) low = middle + 1;
+      else high = middle;
     }
-    return at;
+    return low;
   }
 
   #countWhile(holds: (at: number) => boolean): number {
