@@ -8,7 +8,7 @@ import { OPEN_KEY_BYTES, type PlannedReply, requireReply } from '../../types/dat
 import type { Consumer, ConsumerGroup } from '../../types/streams/consumer-group.ts';
 import { afterDelivery } from '../../types/streams/read-counter.ts';
 import type { Entry, Stream } from '../../types/streams/stream.ts';
-import { LAST_ID, parseId, STREAM_IDS, type StreamId } from '../../types/streams/stream-id.ts';
+import { LAST_ID, parseId, STREAM_IDS, type StreamId, writeId } from '../../types/streams/stream-id.ts';
 import { isSymbol } from '../core/arguments.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
@@ -22,7 +22,6 @@ import {
   touchConsumer,
   writeEntry,
   writeEntryOf,
-  writeId,
 } from './stream-command.ts';
 
 export const GREATER = 0x3e;
@@ -83,21 +82,22 @@ export function readStreams(context: DatasetContext, options: ReadOptions, claim
   let maxBytes = 0;
   let pendingCount = 0;
   /** New entries already claimed by earlier occurrences of the same stream. */
-  const taken = new Map<string, number>();
+  const taken = reader !== undefined && options.keys.length > 1 ? new Map<string, number>() : undefined;
   const findParts = (from: number, to: number): boolean => {
     for (let i = from; i < to; i++) {
       const key = options.keys[i]!;
       const stream = openStream(keys, key);
-      if (reader !== undefined && stream.group(reader.group) === undefined) {
+      const group = reader && stream.group(reader.group);
+      if (reader !== undefined && group === undefined) {
         refuseGroup(context, key, reader.group, ' in XREADGROUP with GROUP option');
         return true;
       }
-      const part = partOf(stream, key, options.ids[i]!, options, taken, claims?.[i] ?? NO_IDS, keys.logVersion);
+      const part = partOf(stream, group, key, options.ids[i]!, options, taken, claims?.[i] ?? NO_IDS, keys.logVersion);
       if (part === undefined) continue;
       parts.push(part);
       if (reader !== undefined && keys.quota.limits !== undefined) {
         pendingCount += options.noAck && !part.isHistory ? part.claimed.length : part.count;
-        requirePending(keys, stream.group(reader.group)!, pendingCount);
+        requirePending(keys, group!, pendingCount);
       }
       maxBytes += stream.maxReplyBytes(part.count);
     }
@@ -197,14 +197,14 @@ const GREATER_WITHOUT_GROUP =
 /** @returns undefined if there is nothing new. @throws CommandError */
 function partOf(
   stream: Stream,
+  group: ConsumerGroup | undefined,
   key: Buffer,
   id: Buffer,
   { reader, count }: ReadOptions,
-  taken: Map<string, number>,
+  taken: Map<string, number> | undefined,
   claimed: Sequence<StreamId>,
   logVersion: number,
 ): Part | undefined {
-  const group = reader && stream.group(reader.group)!;
   const start = startOf(id, stream, group !== undefined, logVersion);
   if (group !== undefined && start !== NEW) {
     const consumer = group.consumer(reader!.consumer);
@@ -212,12 +212,11 @@ function partOf(
     const left = consumer === undefined ? 0 : group.pendingCount(consumer) - position;
     return { key, position, claimed, count: Math.min(left, count), isHistory: true };
   }
-  const name = key.toString('latin1');
-  const before = group === undefined ? 0 : (taken.get(name) ?? 0);
+  const before = taken?.get(key.toString('latin1')) ?? 0;
   const left = stream.countAfter(group?.state.lastDelivered ?? start) - before;
   if (left + claimed.length <= 0) return undefined;
   const limit = Math.min(left, count - claimed.length);
-  taken.set(name, before + limit);
+  taken?.set(key.toString('latin1'), before + limit);
   return { key, position: stream.length - left, claimed, count: claimed.length + limit, isHistory: false };
 }
 

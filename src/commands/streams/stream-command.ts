@@ -15,7 +15,7 @@ import {
   parseId,
   parseIdOrEnd,
   type StreamId,
-  textOfId,
+  writeId,
 } from '../../types/streams/stream-id.ts';
 import { activeMsOf, damagedEntry, NEVER_ACTIVE } from '../../types/streams/stream-values.ts';
 import { maxTextBytesIn } from '../core/arguments.ts';
@@ -65,8 +65,8 @@ export function touchConsumer(
   const known = group.consumer(name);
   if (known === undefined) keys.notify(key, 'xgroup-createconsumer');
   const seenMs = server.wallMs();
-  if (keys.logVersion < SINCE.redis72) return group.touch(name, { seenMs });
-  return group.touch(name, { seenMs, activeMs: isActive ? seenMs : known ? activeMsOf(known) : NEVER_ACTIVE });
+  if (keys.logVersion < SINCE.redis72) return group.touch(name, { seenMs }, known);
+  return group.touch(name, { seenMs, activeMs: isActive ? seenMs : known ? activeMsOf(known) : NEVER_ACTIVE }, known);
 }
 
 /** Parses IDs, time-sliced: a command may have a million. @throws CommandError */
@@ -107,10 +107,6 @@ function parseBound(
   return { id: isExcluded ? parseId(argument.subarray(1), missing) : parseIdOrEnd(argument, missing), isExcluded };
 }
 
-export function writeId(reply: ReplyWriter, id: StreamId): void {
-  reply.bulkString(textOfId(id));
-}
-
 /** @param more the number of further elements, which the caller writes. */
 export function writeEntry(reply: ReplyWriter, { id, parts }: Entry, more = 0): void {
   reply.array(2 + more);
@@ -119,7 +115,7 @@ export function writeEntry(reply: ReplyWriter, { id, parts }: Entry, more = 0): 
   // Only the fields are replaced by the error, so that a consumer group can advance past the entry.
   if (count === undefined) return reply.error(damagedEntry(id));
   reply.array(count);
-  parts.visit(part => reply.bulk(part));
+  parts.writeTo(reply);
 }
 
 /** Writes the entry with this ID. @returns false if there is none. */

@@ -6,7 +6,7 @@ import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { requireReply } from '../../types/dataset/require-memory.ts';
 import type { ConsumerGroup } from '../../types/streams/consumer-group.ts';
 import { ID_REPLY_BYTES, type Stream } from '../../types/streams/stream.ts';
-import { FIRST_ID, parseId, STREAM_IDS, type StreamId } from '../../types/streams/stream-id.ts';
+import { FIRST_ID, parseId, STREAM_IDS, type StreamId, writeId } from '../../types/streams/stream-id.ts';
 import { isIdleFor } from '../../types/streams/stream-values.ts';
 import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
@@ -25,7 +25,6 @@ import {
   STREAM_DEFAULTS,
   touchConsumer,
   writeEntryOf,
-  writeId,
 } from './stream-command.ts';
 
 const XACK: DatasetCommand = {

@@ -4,22 +4,22 @@ import { CommandError } from '../../protocol/resp/command-error.ts';
 import { CHANGE_BYTES } from '../../types/dataset/disk-quota.ts';
 import { contentHash } from '../../types/streams/content-hash.ts';
 import type { Entry, Stream } from '../../types/streams/stream.ts';
-import { idAt, LAST_ID, lastOfMillisecond, parseId, parseNewId, type StreamId } from '../../types/streams/stream-id.ts';
+import {
+  idAt,
+  LAST_ID,
+  lastOfMillisecond,
+  parseId,
+  parseNewId,
+  type StreamId,
+  writeId,
+} from '../../types/streams/stream-id.ts';
 import { integerOf, isKeyword, isSymbol } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
 import { replyCount } from '../core/replies.ts';
 import { stepInSlices } from '../core/time-slicing.ts';
-import {
-  openStream,
-  parseIdRange,
-  parseIds,
-  STREAM_DEFAULTS,
-  writeEntries,
-  writeEntry,
-  writeId,
-} from './stream-command.ts';
+import { openStream, parseIdRange, parseIds, STREAM_DEFAULTS, writeEntries, writeEntry } from './stream-command.ts';
 import { excessOf, trimStream } from './trim.ts';
 import { parseTrimOptions, type TrimOptions } from './trim-options.ts';
 

@@ -2,7 +2,7 @@ import { CommandError } from '../../protocol/resp/command-error.ts';
 import { CompactList } from '../../types/dataset/compact-list.ts';
 import type { ConsumerGroup } from '../../types/streams/consumer-group.ts';
 import { CONSUMERS } from '../../types/streams/consumer-group.ts';
-import { LAST_ID, STREAM_IDS, textOfId } from '../../types/streams/stream-id.ts';
+import { LAST_ID, STREAM_IDS, textOfId, writeId } from '../../types/streams/stream-id.ts';
 import { isIdleFor, RELEASED } from '../../types/streams/stream-values.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
@@ -10,7 +10,7 @@ import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
-import { type IdRange, openStream, parseIdRange, refuseGroup, STREAM_DEFAULTS, writeId } from './stream-command.ts';
+import { type IdRange, openStream, parseIdRange, refuseGroup, STREAM_DEFAULTS } from './stream-command.ts';
 
 const XPENDING: DatasetCommand = {
   ...STREAM_DEFAULTS,

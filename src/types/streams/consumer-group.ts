@@ -48,24 +48,37 @@ export const CONSUMERS: Codec<Consumer> = {
 export class ConsumerGroup {
   readonly name: Buffer;
   readonly #map: SortedMap;
+  readonly #key: Buffer;
   readonly #number: number;
   #state: GroupState;
 
-  /** Opens an existing group. */
-  constructor(map: SortedMap, name: Buffer) {
+  private constructor(map: SortedMap, name: Buffer, key: Buffer, state: GroupState) {
     this.name = name;
     this.#map = map;
-    this.#state = groupIn(map.get(groupKey(name))!);
-    this.#number = this.#state.number;
+    this.#key = key;
+    this.#state = state;
+    this.#number = state.number;
+  }
+
+  /** @returns undefined if the stream has no such group. */
+  static open(map: SortedMap, name: Buffer): ConsumerGroup | undefined {
+    const key = groupKey(name);
+    const saved = map.get(key);
+    return saved && new ConsumerGroup(map, name, key, groupIn(saved));
   }
 
   get state(): GroupState {
     return this.#state;
   }
 
-  change(state: Partial<GroupState>): void {
-    this.#state = { ...this.#state, ...state };
-    this.#map.set(groupKey(this.name), groupBytes(this.#state));
+  change({
+    lastConsumer = this.#state.lastConsumer,
+    lastDelivered = this.#state.lastDelivered,
+    entriesRead = this.#state.entriesRead,
+    lastSequence = this.#state.lastSequence,
+  }: Partial<Omit<GroupState, 'number'>>): void {
+    this.#state = { number: this.#number, lastConsumer, lastDelivered, entriesRead, lastSequence };
+    this.#map.set(this.#key, groupBytes(this.#state));
   }
 
   // Consumers
@@ -76,7 +89,9 @@ export class ConsumerGroup {
 
   consumer(name: Buffer): Consumer | undefined {
     const saved = this.#map.get(consumerKey(this.#number, name));
-    return saved && { name, ...consumerIn(saved) };
+    if (saved === undefined) return undefined;
+    const { number, seenMs, activeMs } = consumerIn(saved);
+    return { name, number, seenMs, activeMs };
   }
 
   /** All consumers, sorted by name. */
@@ -94,16 +109,15 @@ export class ConsumerGroup {
     return this.#map.get(consumerNameKey(this.#number, consumer)) ?? NO_BYTES;
   }
 
-  /** Stores a consumer's times, creating the consumer if needed. */
-  touch(name: Buffer, times: Omit<ConsumerState, 'number'>): Consumer {
-    const known = this.consumer(name);
-    const state = { number: known?.number ?? this.#state.lastConsumer + 1, ...times };
+  /** Stores a consumer's times, creating the consumer if needed. @param known the result of `consumer`. */
+  touch(name: Buffer, { seenMs, activeMs }: Omit<ConsumerState, 'number'>, known = this.consumer(name)): Consumer {
+    const consumer = { name, number: known?.number ?? this.#state.lastConsumer + 1, seenMs, activeMs };
     if (known === undefined) {
-      this.change({ lastConsumer: state.number });
-      this.#map.set(consumerNameKey(this.#number, state.number), name);
+      this.change({ lastConsumer: consumer.number });
+      this.#map.set(consumerNameKey(this.#number, consumer.number), name);
     }
-    this.#map.set(consumerKey(this.#number, name), consumerBytes(state));
-    return { name, ...state };
+    this.#map.set(consumerKey(this.#number, name), consumerBytes(consumer));
+    return consumer;
   }
 
   /** Removes a consumer that has no pending entries. */
@@ -244,7 +258,7 @@ export class ConsumerGroup {
 
   /** Deletes the group's own element. `remains` then yields its consumers and PEL for cleanup. */
   remove(): void {
-    this.#map.delete(groupKey(this.name));
+    this.#map.delete(this.#key);
   }
 
   /** The next range of map positions that belongs to this deleted group; undefined when none is left. */

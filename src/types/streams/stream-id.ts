@@ -1,4 +1,6 @@
 import { CommandError } from '../../protocol/resp/command-error.ts';
+import { MAX_DECIMAL_BYTES, writeDecimal } from '../../protocol/resp/decimal.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { Codec } from '../dataset/compact-list.ts';
 
 /** An entry ID, `milliseconds-sequence`, as one 128-bit integer. IDs compare numerically, and the next is `id + 1`. */
@@ -40,6 +42,34 @@ export function lastOfMillisecond(id: StreamId): StreamId {
 
 export function textOfId(id: StreamId): string {
   return `${id >> SEQUENCE_BITS}-${id & MAX_NUMBER}`;
+}
+
+/** V8 calls into its runtime to convert a bigint to a number or to text, but not to store it in a `DataView`. */
+const halves = new DataView(new ArrayBuffer(16));
+
+/** The milliseconds and the sequence number as big-endian u64. Valid until the next call. */
+export function halvesOf(id: StreamId): DataView {
+  halves.setBigUint64(0, id >> SEQUENCE_BITS);
+  halves.setBigUint64(8, id);
+  return halves;
+}
+
+/** The u64 at an offset, rounded like `Number` if it is not a safe integer. */
+export function numberIn(words: DataView, at: number): number {
+  return words.getUint32(at) * 2 ** 32 + words.getUint32(at + 4);
+}
+
+const idText = Buffer.alloc(2 * MAX_DECIMAL_BYTES);
+
+/** Writes `textOfId` as a bulk string. */
+export function writeId(reply: ReplyWriter, id: StreamId): void {
+  const words = halvesOf(id);
+  const milliseconds = numberIn(words, 0);
+  const sequence = numberIn(words, 8);
+  if (Math.max(milliseconds, sequence) > Number.MAX_SAFE_INTEGER) return reply.bulkString(textOfId(id));
+  const dashAt = writeDecimal(idText, 0, milliseconds);
+  idText[dashAt] = DASH;
+  reply.bulkRange(idText, 0, writeDecimal(idText, dashAt + 1, sequence));
 }
 
 /** `ms-seq`, or `ms` alone. @throws CommandError */

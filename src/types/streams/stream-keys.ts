@@ -1,7 +1,7 @@
 import { copyBytes } from '../../lib/byte-range.ts';
 import type { ProducedMessage } from '../../protocol/rdb/streams.ts';
 import type { SortedMap } from '../collections/interfaces.ts';
-import type { StreamId } from './stream-id.ts';
+import { halvesOf, type StreamId } from './stream-id.ts';
 
 /*
  * A stream is a sorted map (`collections.ts`) with these keys. Integers are big-endian, so that keys sort by them.
@@ -31,9 +31,8 @@ const PENDING = 4;
 const PENDING_OF_CONSUMER = 5;
 const ENTRY = 6;
 
-const MAX_NUMBER = (1n << 64n) - 1n;
-const MAX_ID_BYTES = 18;
-const scratch = Buffer.alloc(MAX_ID_BYTES);
+/** Scratch space for decoding a number. */
+const word = new DataView(new ArrayBuffer(8));
 /** The prefix of a group's keys: the kind byte and the group's number. */
 const GROUP_BYTES = 5;
 
@@ -84,7 +83,7 @@ export function messageIn(key: Buffer): ProducedMessage {
 }
 
 export function groupKey(name: Uint8Array): Buffer {
-  return Buffer.concat([GROUPS, name]);
+  return keyWithName(GROUPS, name);
 }
 
 /** The key prefix of a group's consumers. */
@@ -109,26 +108,37 @@ export function pendingOfConsumer(group: number, consumer: number): Buffer {
 }
 
 export function consumerKey(group: number, name: Uint8Array): Buffer {
-  return Buffer.concat([consumersOf(group), name]);
+  return keyWithName(consumersOf(group), name);
 }
 
 export function consumerNameKey(group: number, consumer: number): Buffer {
   return prefixOf(CONSUMER_NAME, group, consumer);
 }
 
-function prefixOf(kind: number, ...numbers: readonly number[]): Buffer {
-  const prefix = Buffer.allocUnsafe(1 + 4 * numbers.length);
+function prefixOf(kind: number, group: number, consumer?: number): Buffer {
+  const prefix = Buffer.allocUnsafe(consumer === undefined ? GROUP_BYTES : GROUP_BYTES + 4);
   prefix[0] = kind;
-  for (const [i, number] of numbers.entries()) prefix.writeUInt32BE(number, 1 + 4 * i);
+  prefix.writeUInt32BE(group, 1);
+  if (consumer !== undefined) prefix.writeUInt32BE(consumer, GROUP_BYTES);
   return prefix;
+}
+
+/** For short names this is several times as fast as `Buffer.concat`. */
+function keyWithName(prefix: Buffer, name: Uint8Array): Buffer {
+  const key = Buffer.allocUnsafe(prefix.length + name.length);
+  copyBytes(prefix, 0, key, 0, prefix.length);
+  copyBytes(name, 0, key, prefix.length, name.length);
+  return key;
 }
 
 /** Appends an encoded ID to a prefix. */
 export function keyWithId(prefix: Buffer, id: StreamId): Buffer {
-  const length = writeNumber(scratch, writeNumber(scratch, 0, id >> 64n), id & MAX_NUMBER);
-  const key = Buffer.allocUnsafe(prefix.length + length);
+  const halves = halvesOf(id);
+  const millisecondsBytes = lengthOf(halves, 0);
+  const sequenceBytes = lengthOf(halves, 8);
+  const key = Buffer.allocUnsafe(prefix.length + 2 + millisecondsBytes + sequenceBytes);
   copyBytes(prefix, 0, key, 0, prefix.length);
-  copyBytes(scratch, 0, key, prefix.length, length);
+  writeNumber(key, writeNumber(key, prefix.length, halves, 8, millisecondsBytes), halves, 16, sequenceBytes);
   return key;
 }
 
@@ -152,22 +162,25 @@ function endOfId(key: Buffer, at: number): number {
   return sequenceAt + 1 + key[sequenceAt]!;
 }
 
-function writeNumber(to: Buffer, at: number, value: bigint): number {
-  if (value < 1n << 48n) {
-    const number = Number(value);
-    let length = 0;
-    for (let rest = number; rest >= 1; rest /= 256) length++;
-    to[at] = length;
-    return length === 0 ? at + 1 : to.writeUIntBE(number, at + 1, length);
-  }
-  to[at] = 8;
-  return to.writeBigUInt64BE(value, at + 1);
+/** How many bytes of the u64 at an offset are stored: those after its leading zeros, or all if that is more than six. */
+function lengthOf(words: DataView, at: number): number {
+  const high = words.getUint32(at);
+  const length = 8 - ((high === 0 ? 32 + Math.clz32(words.getUint32(at + 4)) : Math.clz32(high)) >> 3);
+  return length > 6 ? 8 : length;
+}
+
+/** Writes a length, and that many bytes of `words` before `end`. @returns the offset after them. */
+function writeNumber(to: Buffer, at: number, words: DataView, end: number, length: number): number {
+  to[at] = length;
+  for (let i = 0; i < length; i++) to[at + 1 + i] = words.getUint8(end - length + i);
+  return at + 1 + length;
 }
 
 function readNumber(from: Buffer, at: number): bigint {
   const length = from[at]!;
-  if (length === 0) return 0n;
-  return length === 8 ? from.readBigUInt64BE(at + 1) : BigInt(from.readUIntBE(at + 1, length));
+  word.setBigUint64(0, 0n);
+  for (let i = 0; i < length; i++) word.setUint8(8 - length + i, from[at + 1 + i]!);
+  return word.getBigUint64(0);
 }
 
 /** A decoded map key, for reading a stream element by element. Index keys have no representation. */

@@ -1,10 +1,14 @@
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import type { Idempotency } from '../../protocol/rdb/streams.ts';
-import { type StreamId, textOfId } from './stream-id.ts';
+import { BY_REFERENCE_BYTES } from '../../protocol/resp/reply-buffer.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { numberIn, type StreamId, textOfId } from './stream-id.ts';
 
 /*
  * The values in a stream's sorted map (`stream-keys.ts`). Except for entries, they are 64-bit integers in the order of
  * the fields below; an ID takes two.
+ *
+ * The encoders return views that are valid until the next call of any function here. A sorted map copies what it stores.
  */
 
 export interface StreamState {
@@ -24,10 +28,16 @@ export interface StreamState {
 }
 
 export function stateBytes({ lastId, maxDeletedId, entriesAdded, lastGroup, idempotency }: StreamState): Buffer {
-  const bytes = wordBytes(lastId >> 64n, lastId, maxDeletedId >> 64n, maxDeletedId, entriesAdded, BigInt(lastGroup));
-  if (idempotency === undefined) return bytes;
-  const { durationSeconds, maxSize, added, duplicates } = idempotency;
-  return Buffer.concat([bytes, wordBytes(BigInt(durationSeconds), BigInt(maxSize), added, duplicates)]);
+  setId(0, lastId);
+  setId(2, maxDeletedId);
+  setWord(4, entriesAdded);
+  setNumber(5, lastGroup);
+  if (idempotency === undefined) return FIRST_WORDS[6]!;
+  setNumber(6, idempotency.durationSeconds);
+  setNumber(7, idempotency.maxSize);
+  setWord(8, idempotency.added);
+  setWord(9, idempotency.duplicates);
+  return FIRST_WORDS[10]!;
 }
 
 export function stateIn(bytes: Buffer): StreamState {
@@ -64,14 +74,13 @@ export interface GroupState {
 export const UNKNOWN = -1n;
 
 export function groupBytes({ number, lastConsumer, lastDelivered, entriesRead, lastSequence }: GroupState): Buffer {
-  return wordBytes(
-    BigInt(number),
-    BigInt(lastConsumer),
-    lastDelivered >> 64n,
-    lastDelivered,
-    BigInt.asUintN(64, entriesRead),
-    ...(lastSequence === undefined ? [] : [lastSequence]),
-  );
+  setNumber(0, number);
+  setNumber(1, lastConsumer);
+  setId(2, lastDelivered);
+  setWord(4, entriesRead);
+  if (lastSequence === undefined) return FIRST_WORDS[5]!;
+  setWord(5, lastSequence);
+  return FIRST_WORDS[6]!;
 }
 
 export function groupIn(bytes: Buffer): GroupState {
@@ -96,13 +105,16 @@ export interface ConsumerState {
 export const NEVER_ACTIVE = -1;
 
 export function consumerBytes({ number, seenMs, activeMs }: ConsumerState): Buffer {
-  const active = activeMs === undefined ? [] : [BigInt.asUintN(64, BigInt(activeMs))];
-  return wordBytes(BigInt(number), BigInt(seenMs), ...active);
+  setNumber(0, number);
+  setNumber(1, seenMs);
+  if (activeMs === undefined) return FIRST_WORDS[2]!;
+  setNumber(2, activeMs);
+  return FIRST_WORDS[3]!;
 }
 
 export function consumerIn(bytes: Buffer): ConsumerState {
   const words = viewOf(bytes);
-  const activeMs = bytes.length > 16 ? Number(BigInt.asIntN(64, wordAt(words, 2))) : undefined;
+  const activeMs = bytes.length > 16 ? words.getInt32(16) * 2 ** 32 + words.getUint32(20) : undefined;
   return { number: numberAt(words, 0), seenMs: numberAt(words, 1), activeMs };
 }
 
@@ -131,7 +143,12 @@ export function isIdleFor({ consumer, deliveredMs }: Pending, minIdleMs: number,
 }
 
 export function pendingBytes({ consumer, deliveredMs, deliveries, sequence }: Pending): Buffer {
-  return wordBytes(BigInt(consumer), BigInt(deliveredMs), deliveries, ...(sequence === undefined ? [] : [sequence]));
+  setNumber(0, consumer);
+  setNumber(1, deliveredMs);
+  setWord(2, deliveries);
+  if (sequence === undefined) return FIRST_WORDS[3]!;
+  setWord(3, sequence);
+  return FIRST_WORDS[4]!;
 }
 
 export function pendingIn(bytes: Buffer): Pending {
@@ -140,19 +157,30 @@ export function pendingIn(bytes: Buffer): Pending {
   return { consumer: numberAt(words, 0), deliveredMs: numberAt(words, 1), deliveries: wordAt(words, 2), sequence };
 }
 
-/** A `DataView` is much faster than the methods of `Buffer`, but slow to create. So values pass through this one. */
-const scratch = new Uint8Array(10 * 8);
-const scratchWords = new DataView(scratch.buffer);
+const MAX_WORDS = 10;
 
-/** Writes the low 64 bits of each value. */
-function wordBytes(...values: readonly bigint[]): Buffer {
-  const bytes = Buffer.allocUnsafe(8 * values.length);
-  for (let i = 0; i < values.length; i++) scratchWords.setBigUint64(8 * i, values[i]!);
-  for (let i = 0; i < bytes.length; i++) bytes[i] = scratch[i]!;
-  return bytes;
+/** A `DataView` is much faster than the methods of `Buffer`, but slow to create. So values pass through this one. */
+const scratch = Buffer.alloc(MAX_WORDS * 8);
+const scratchWords = new DataView(scratch.buffer);
+/** Views of `scratch`, by their number of words. */
+const FIRST_WORDS = Array.from({ length: MAX_WORDS + 1 }, (_, words) => scratch.subarray(0, 8 * words));
+
+/** Writes the low 64 bits. */
+function setWord(index: number, value: bigint): void {
+  scratchWords.setBigUint64(8 * index, value);
 }
 
-/** Valid until the next call of this function or of `wordBytes`. */
+/** Like `setWord`, for an integer. */
+function setNumber(index: number, value: number): void {
+  scratchWords.setUint32(8 * index, Math.floor(value / 2 ** 32));
+  scratchWords.setUint32(8 * index + 4, value);
+}
+
+function setId(index: number, id: StreamId): void {
+  setWord(index, id === 0n ? id : id >> 64n);
+  setWord(index + 1, id);
+}
+
 function viewOf(bytes: Buffer): DataView {
   scratch.set(bytes);
   return scratchWords;
@@ -163,11 +191,12 @@ function wordAt(words: DataView, index: number): bigint {
 }
 
 function numberAt(words: DataView, index: number): number {
-  return Number(wordAt(words, index));
+  return numberIn(words, 8 * index);
 }
 
 function idAt(words: DataView, index: number): StreamId {
-  return (wordAt(words, index) << 64n) | wordAt(words, index + 1);
+  const sequence = wordAt(words, index + 1);
+  return numberAt(words, index) === 0 ? sequence : (wordAt(words, index) << 64n) | sequence;
 }
 
 const out = new ByteWriter();
@@ -176,7 +205,6 @@ const out = new ByteWriter();
  * Encodes an entry: the number of parts, then each part with a length prefix. The numbers are LEB128 varints.
  *
  * @param parts alternating fields and values.
- * @returns a view that is valid until the next call. A sorted map copies what it stores.
  */
 export function entryBytes(parts: readonly Uint8Array[]): Buffer {
   out.reset();
@@ -208,6 +236,16 @@ export class EntryParts {
     let left = count;
     for (; left > 0 && this.#at < length; left--) this.#skip(this.#length());
     return left === 0 && count > 0 && count % 2 === 0 && this.#at === length ? count : undefined;
+  }
+
+  /** Writes each part as a bulk string. Requires a defined `count`. */
+  writeTo(reply: ReplyWriter): void {
+    this.#at = 0;
+    for (let left = this.#length(); left > 0; left--) {
+      const start = this.#skip(this.#length());
+      if (this.#at - start > BY_REFERENCE_BYTES) reply.bulk(this.#bytes.subarray(start, this.#at));
+      else reply.bulkRange(this.#bytes, start, this.#at);
+    }
   }
 
   /** Visits all parts. Requires a defined `count`. */

@@ -26,19 +26,24 @@ export interface Entry {
   readonly parts: EntryParts;
 }
 
-const NEW: StreamState = { lastId: FIRST_ID, maxDeletedId: FIRST_ID, entriesAdded: 0n, lastGroup: 0 };
+const NEW: StreamState = {
+  lastId: FIRST_ID,
+  maxDeletedId: FIRST_ID,
+  entriesAdded: 0n,
+  lastGroup: 0,
+  idempotency: undefined,
+};
 
 /**
  * A stream stored in a sorted map (`stream-keys.ts`). A missing key has an empty map; any change creates the stream.
  */
 export class Stream {
   readonly #map: SortedMap;
-  #state: StreamState;
+  /** Decoded when it is first needed. */
+  #state: StreamState | undefined;
 
   constructor(map: SortedMap) {
-    const saved = map.get(STATE_KEY);
     this.#map = map;
-    this.#state = saved === undefined ? NEW : stateIn(saved);
   }
 
   get exists(): boolean {
@@ -46,11 +51,15 @@ export class Stream {
   }
 
   get state(): StreamState {
+    if (this.#state === undefined) {
+      const saved = this.#map.get(STATE_KEY);
+      this.#state = saved === undefined ? NEW : stateIn(saved);
+    }
     return this.#state;
   }
 
   change(state: Partial<StreamState>): void {
-    this.#store({ ...this.#state, ...state });
+    this.#store({ ...this.state, ...state });
   }
 
   #store(state: StreamState): void {
@@ -71,8 +80,8 @@ export class Stream {
   /** The ID of the entry at a position; undefined if there is none. */
   idAt(position: number): StreamId | undefined {
     let id: StreamId | undefined;
-    this.visit(position, 1, entry => {
-      id = entry.id;
+    this.#map.visit(this.#firstEntry() + position, 1, key => {
+      id = idIn(key, ENTRIES);
     });
     return id;
   }
@@ -109,7 +118,7 @@ export class Stream {
 
   /** Counts the entries with a higher ID. */
   countAfter(id: StreamId): number {
-    return id >= this.#state.lastId ? 0 : this.length - this.countUpTo(id);
+    return id >= this.state.lastId ? 0 : this.length - this.countUpTo(id);
   }
 
   /** Appends an entry, whose ID must exceed the last one. @param parts alternating fields and values. */
@@ -129,7 +138,7 @@ export class Stream {
   }
 
   #countAppended(lastId: StreamId, count: bigint): void {
-    const { maxDeletedId, entriesAdded, lastGroup, idempotency } = this.#state;
+    const { maxDeletedId, entriesAdded, lastGroup, idempotency } = this.state;
     this.#store({ lastId, maxDeletedId, entriesAdded: entriesAdded + count, lastGroup, idempotency });
   }
 
@@ -141,7 +150,7 @@ export class Stream {
   /** @returns whether there was such an entry. */
   delete(id: StreamId): boolean {
     if (!this.#map.delete(keyWithId(ENTRIES, id))) return false;
-    if (id > this.#state.maxDeletedId) this.change({ maxDeletedId: id });
+    if (id > this.state.maxDeletedId) this.change({ maxDeletedId: id });
     return true;
   }
 
@@ -166,7 +175,7 @@ export class Stream {
     const { length } = this;
     if (excess >= length) return length;
     // The entries already removed from the first node. The counter may exceed 2^53.
-    const before = Number((this.#state.entriesAdded - BigInt(length)) % BigInt(nodeEntries));
+    const before = Number((this.state.entriesAdded - BigInt(length)) % BigInt(nodeEntries));
     return Math.max(0, Math.floor((before + excess) / nodeEntries) * nodeEntries - before);
   }
 
@@ -180,7 +189,7 @@ export class Stream {
   // Idempotent producers
 
   get idempotency(): Idempotency {
-    return this.#state.idempotency ?? DEFAULT_IDEMPOTENCY;
+    return this.state.idempotency ?? DEFAULT_IDEMPOTENCY;
   }
 
   /** Also switches the stream to the formats of Redis 8.8; see `StreamState`. */
@@ -200,12 +209,12 @@ export class Stream {
   }
 
   group(name: Buffer): ConsumerGroup | undefined {
-    return this.#map.get(groupKey(name)) === undefined ? undefined : new ConsumerGroup(this.#map, name);
+    return ConsumerGroup.open(this.#map, name);
   }
 
   /** The group must not exist yet. */
   createGroup(name: Buffer, lastDelivered: StreamId, entriesRead: bigint): void {
-    const number = this.#state.lastGroup + 1;
+    const number = this.state.lastGroup + 1;
     this.change({ lastGroup: number });
     this.#map.set(groupKey(name), groupBytes({ number, lastConsumer: 0, lastDelivered, entriesRead }));
   }
@@ -215,13 +224,13 @@ export class Stream {
     const map = this.#map;
     const codec: Codec<ConsumerGroup> = {
       write: (out, { name }) => out.bytes(name),
-      read: input => new ConsumerGroup(map, input.bytes()),
+      read: input => ConsumerGroup.open(map, input.bytes())!,
     };
     const names = new CompactList(BYTES, UNLIMITED_MEMORY);
     const groups = new CompactList(codec, UNLIMITED_MEMORY);
     const { from, count } = keysWith(map, GROUPS);
     map.visit(from, count, key => names.push(Buffer.from(key.subarray(GROUPS.length))));
-    for (const name of names) groups.push(new ConsumerGroup(map, name));
+    for (const name of names) groups.push(ConsumerGroup.open(map, name)!);
     return groups;
   }
 

@@ -13,10 +13,10 @@ it('parseShortInteger agrees with parseInt64 up to 15 digits, and declines every
   );
 });
 
-it('parseInteger agrees with parseInt64, also around the largest safe integer', () => {
+it('parseInteger agrees with parseInt64, also around the largest safe integer', async () => {
   const nearLimit = fc.bigInt({ min: 2n ** 53n - 20n, max: 2n ** 53n + 20n }).map(String);
   const text = fc.oneof(fc.stringMatching(/^-?[0-9]{14,20}$/), nearLimit);
-  fc.assert(
+  await fc.assert(
     fc.property(text, each => void expect(parseInteger(Buffer.from(each))).toBe(parseInt64(each))),
     { seed: 1, numRuns: 1_000 },
   );

@@ -5,7 +5,7 @@ import { PackedSortedSet } from '../../../src/types/collections/packed/packed-so
 const MEMBER = fc.string({ unit: fc.constantFrom('a', 'b', '\0'), maxLength: 3 });
 const SCORE = fc.constantFrom(Number.NEGATIVE_INFINITY, -1, 0, 0.5, 1, Number.POSITIVE_INFINITY);
 
-it('a small sorted set behaves like a sorted array', () => {
+it('a small sorted set behaves like a sorted array', async () => {
   const property = fc.property(fc.array(fc.tuple(MEMBER, SCORE), { size: 'medium' }), SCORE, (pairs, bound) => {
     const set = new PackedSortedSet(undefined);
     for (const [member, score] of pairs) set.set(Buffer.from(member), score);
@@ -16,5 +16,5 @@ it('a small sorted set behaves like a sorted array', () => {
     expect(set.countBelow(bound, false)).toBe(expected.filter(([, score]) => score < bound).length);
     expect(set.countBelow(bound, true)).toBe(expected.filter(([, score]) => score <= bound).length);
   });
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
 });
