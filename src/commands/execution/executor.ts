@@ -57,15 +57,22 @@ export class Executor {
    * Calls `run` or `proceed` with another reply writer.
    *
    * @param chargeScript only if a script has called the command. See `CommandWork.chargeScript`.
+   * @param a and `b` are passed to `slice`, which saves a closure.
    */
-  redirected(reply: ReplyWriter, slice: () => void, chargeScript: (steps: number) => void = NO_SCRIPT): void {
+  redirected<A = undefined, B = undefined>(
+    reply: ReplyWriter,
+    slice: (a: A, b: B) => void,
+    chargeScript: (steps: number) => void = NO_SCRIPT,
+    a?: A,
+    b?: B,
+  ): void {
     const { work } = this.keys.dataset;
     const outerReply = this.keys.reply;
     const outerCharge = work.chargeScript;
     this.keys.reply = reply;
     work.chargeScript = chargeScript;
     try {
-      slice();
+      slice(a as A, b as B);
     } finally {
       this.keys.reply = outerReply;
       work.chargeScript = outerCharge;

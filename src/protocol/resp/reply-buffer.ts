@@ -1,4 +1,4 @@
-import { copyOfRange } from '../../lib/byte-range.ts';
+import { type ByteRange, copyOfRange, rangeOf } from '../../lib/byte-range.ts';
 import { bufferView, isReused } from '../../lib/own-bytes.ts';
 import { poison } from '../../lib/poison.ts';
 import { BlockPool } from './block-pool.ts';
@@ -93,6 +93,14 @@ export class ReplyBuffer {
     this.#start = this.#end;
     this.#memory ??= this.#block.buffer;
     return bufferView(this.#memory, start, this.#end - start);
+  }
+
+  /** Like `take`, without the cost of a view. */
+  takeRange(): ByteRange {
+    if (this.#segments.length > 0 || this.#full.length > 0) return rangeOf(this.take());
+    const start = this.#start;
+    this.#start = this.#end;
+    return { bytes: this.#block, start, end: this.#end };
   }
 
   /** Empties the buffer into a new one, which has its first `length` bytes. */

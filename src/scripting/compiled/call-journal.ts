@@ -1,4 +1,5 @@
 import { assert } from '../../lib/assert.ts';
+import { rangeOf } from '../../lib/byte-range.ts';
 import { DirectReply } from '../direct/direct-handler.ts';
 import type { Callee, CallResult, ScriptHost, StepCounter } from '../scripts/script-host.ts';
 import { fallBack } from './meter.ts';
@@ -51,7 +52,7 @@ export class CallJournal implements ScriptHost {
     assert(args.length === recorded.args.length && args.every((arg, i) => arg.equals(recorded.args[i]!)), MISMATCH);
     this.#replayed++;
     script.chargeSteps(recorded.steps);
-    return recorded.result instanceof DirectReply ? recorded.result.encode() : recorded.result;
+    return recorded.result instanceof DirectReply ? rangeOf(recorded.result.encode()) : recorded.result;
   }
 
   /** Only compiled code calls this, so there is nothing to replay. */

@@ -1,9 +1,8 @@
-import { knownCommand, TABLE } from '../../commands/execution/command-lookup.ts';
-import { isErrorReply } from '../../protocol/resp/encoded-reply.ts';
+import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import { DIRECT_HANDLERS } from '../direct/all-handlers.ts';
 import { DirectReply, type DirectValue, OK } from '../direct/direct-handler.ts';
 import { numberArgument, type RedisLibrary, STEPS_PER_SHORT_CALL, stepsOfArgument } from '../scripts/redis-library.ts';
-import { pushReply } from '../scripts/reply-to-lua.ts';
+import { isError, pushReply } from '../scripts/reply-to-lua.ts';
 import type { Callee } from '../scripts/script-host.ts';
 import { interned } from './conversions.ts';
 import { LuaString } from './lua-string.ts';
@@ -16,34 +15,36 @@ export function commandCall(redis: RedisLibrary, stack: ValueStack, raises: bool
   return values => {
     const name = values[0];
     if (!(name instanceof LuaString)) return fallBack();
-    const args = new Array<Buffer>(values.length);
+    // Each value is replaced by its bytes.
+    const args = values as unknown[] as Buffer[];
     let steps = STEPS_PER_SHORT_CALL;
     for (let i = 0; i < args.length; i++) {
       const value = values[i];
       const given = value instanceof LuaString ? value.bytes : typeof value === 'number' ? value : fallBack();
-      args[i] = typeof given === 'number' ? numberArgument(stack, given) : given;
-      steps += STEPS.stackValue + stepsOfArgument(given) + args[i]!.length;
+      const bytes = typeof given === 'number' ? numberArgument(stack, given) : given;
+      args[i] = bytes;
+      steps += STEPS.stackValue + stepsOfArgument(given) + bytes.length;
     }
     meter.spend(steps);
     const { host, protocol } = redis;
     const callee = protocol === 2 ? calleeNamed(name) : undefined;
     const reply = callee === undefined ? host.call(args, protocol, stack) : host.callResolved(args, callee, stack);
-    if (reply instanceof DirectReply) return [luaValueOf(reply.value)];
-    if (reply === undefined || (raises && isErrorReply(reply))) return fallBack();
-    stack.reset(values, 0);
+    if (reply instanceof DirectReply) return luaValueOf(reply.value);
+    if (reply === undefined || (raises && isError(reply))) return fallBack();
+    stack.reset([undefined], 0);
     pushReply(stack, reply);
-    return [values[0]];
+    return stack.take();
   };
 }
 
 /** A name is nearly always a constant, so each call site looks it up once. Undefined for a container of subcommands. */
 function calleeNamed(name: LuaString): Callee | undefined {
-  if (name.binding?.table !== TABLE) {
+  if (name.callee === undefined) {
     const command = knownCommand([name.bytes]);
-    const isWhole = command !== undefined && command.subcommands === undefined;
-    name.binding = { table: TABLE, value: isWhole ? { command, direct: DIRECT_HANDLERS.get(command) } : undefined };
+    if (command !== undefined && command.subcommands === undefined)
+      name.callee = { command, direct: DIRECT_HANDLERS.get(command) };
   }
-  return name.binding.value as Callee | undefined;
+  return name.callee;
 }
 
 const [STATUS_FIELD, STATUS_OK] = [LuaString.ofText('ok'), LuaString.ofText('OK')];

@@ -1,5 +1,7 @@
 import { ZERO } from '../../protocol/resp/ascii.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { bytesOfText, copyOf, latin1Of, SHORT_BYTES } from '../lua/stack-reader.ts';
+import type { Callee } from '../scripts/script-host.ts';
 
 const EXACT_DIGITS = 15;
 
@@ -9,8 +11,8 @@ const EXACT_DIGITS = 15;
  */
 export class LuaString {
   readonly length: number;
-  /** An inline cache: what this name stands for in an immutable table, such as a library. */
-  binding: { readonly table: object; readonly value: unknown } | undefined;
+  /** A cache: the command of this name, once a script has called it. */
+  callee: Callee | undefined;
   #text: string | undefined;
   /** Holds the string from `#start` on. */
   #source: Buffer | undefined;
@@ -44,6 +46,12 @@ export class LuaString {
       this.#source === undefined ? bytesOfText(this.#text!) : copyOf(this.#source, this.#start, this.length);
     this.#start = 0;
     return this.#source;
+  }
+
+  /** Writes a bulk string, without the copy that `bytes` may need. */
+  writeTo(reply: ReplyWriter): void {
+    const source = this.#source ?? this.bytes;
+    reply.bulkRange(source, this.#start, this.#start + this.length);
   }
 
   /** Lua's hash, which samples at most 31 bytes. */

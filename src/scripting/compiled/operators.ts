@@ -1,32 +1,45 @@
 import { toNumber, toTable, toText } from './conversions.ts';
 import { LuaString } from './lua-string.ts';
 import { fallBack, MAX_VALUES, meter, STEPS } from './meter.ts';
-import { equal, type LibraryTable, LuaTable, type Value } from './table.ts';
+import { equal, type LibraryTable, LuaTable, type Results, type Value } from './table.ts';
 
 /** Lua compares strings piece by piece, between their NULs. */
 const STEPS_PER_COMPARED_BYTE = 6;
 
-export function call(callee: Value, args: Value[]): Value[] {
+/** Pass the results to `first` or `all`, which charge for them. @param steps what the caller has yet to be charged. */
+export function call(callee: Value, args: Value[], steps = 0): Results {
   if (typeof callee !== 'function' || args.length > MAX_VALUES) return fallBack();
-  meter.spend(STEPS.call + STEPS.value * args.length);
+  meter.spend(steps + STEPS.call + STEPS.value * (args.length + 1));
   meter.enter();
   const results = callee(args);
   meter.leave();
+  return results;
+}
+
+export function first(results: Results): Value {
+  if (!Array.isArray(results)) return results;
+  meter.spend(STEPS.value * results.length);
+  return results[0];
+}
+
+export function all(results: Results): Value[] {
+  if (!Array.isArray(results)) return [results];
   meter.spend(STEPS.value * results.length);
   return results;
 }
 
 function get(table: Value, key: Value): Value {
-  if (table instanceof LuaTable) return table.get(key);
-  if (!(key instanceof LuaString)) return fallBack();
-  return key.binding !== undefined && key.binding.table === table ? (key.binding.value as Value) : fieldOf(table, key);
+  return table instanceof LuaTable ? table.get(key) : fieldOf(table, key);
 }
 
-function fieldOf(library: Value, name: LuaString): Value {
-  const value = library instanceof Map ? (library as LibraryTable).get(name.text) : undefined;
-  if (value === undefined) return fallBack();
-  name.binding = { table: library as LibraryTable, value };
-  return value;
+function getField(table: Value, name: LuaString): Value {
+  return table instanceof LuaTable ? table.getField(name) : fieldOf(table, name);
+}
+
+function fieldOf(library: Value, name: Value): Value {
+  const value =
+    library instanceof Map && name instanceof LuaString ? (library as LibraryTable).get(name.text) : undefined;
+  return value === undefined ? fallBack() : value;
 }
 
 /** The text of one side of a comparison that is not between numbers. */
@@ -49,13 +62,16 @@ export function concat(values: Value[]): LuaString {
   return LuaString.join(values as LuaString[], length);
 }
 
-/** All that generated code can reach, apart from its constants and Lua's globals. */
+/** All that generated code can reach, apart from its constants. */
 export const OPERATORS = {
   meter,
   fallBack,
   toNumber,
   call,
+  first,
+  all,
   get,
+  getField,
   equal,
   concat,
 

@@ -13,7 +13,7 @@ import { commandCall } from './command-call.ts';
 import { LuaString } from './lua-string.ts';
 import { meter, STEPS } from './meter.ts';
 import type { NativeCalls } from './native-calls.ts';
-import { call } from './operators.ts';
+import { call, first } from './operators.ts';
 import {
   baseFunctions,
   type Fields,
@@ -86,7 +86,7 @@ export class Runtime {
     try {
       this.#args.reset(stringsOf(args));
       this.#keys.reset(stringsOf(keys));
-      this.#writeResult(call(main, [])[0], reply, 0);
+      this.#writeResult(first(call(main, [])), reply, 0);
     } finally {
       // The arguments would keep their log entry in memory.
       this.#args.reset([]);
@@ -96,8 +96,15 @@ export class Runtime {
     }
   }
 
-  /** Writes plain arrays itself. `writeResult` would look in each for the fields that mark other types of replies. */
+  /**
+   * Writes strings and plain arrays itself. `writeResult` would look in each array for the fields that mark other types
+   * of replies. The meter keeps a reply far below its limit.
+   */
   #writeResult(value: Value, reply: ReplyWriter, nesting: number): void {
+    if (value instanceof LuaString) {
+      meter.spend(2 * value.length);
+      return value.writeTo(reply);
+    }
     if (!(value instanceof LuaTable) || value.hasHashPart || nesting > MAX_PLAIN_NESTING) {
       this.#stack.reset([value]);
       return writeResult(this.#stack, reply, this.#redis.protocol, nesting);

@@ -126,9 +126,9 @@ export class ScriptCompiler implements FastTier {
     if (dumped === undefined) return undefined;
     const { main, instructions, strings } = readBytecode(dumped.bytecode);
     if (instructions > MAX_INSTRUCTIONS) return undefined;
-    const generated = generate(main);
+    const generated = generate(main, this.#runtime.globals);
     if (generated.source.length > MAX_GENERATED_BYTES) return undefined;
-    const compiled = instantiate(generated, this.#runtime.globals);
+    const compiled = instantiate(generated);
     if (compiled === undefined) return undefined;
     return {
       source: ownCopy(call.source),

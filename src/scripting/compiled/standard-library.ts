@@ -1,7 +1,7 @@
 import { interned, isTrue, parseNumber, toInteger, toNumber, toTable, toText, typeOf } from './conversions.ts';
 import { LuaString } from './lua-string.ts';
 import { fallBack, MAX_BUILT_LENGTH, MAX_VALUES, meter, STEPS } from './meter.ts';
-import { call, concat } from './operators.ts';
+import { all, call, concat } from './operators.ts';
 import type { LuaFunction, LuaTable, Value } from './table.ts';
 
 /*
@@ -12,7 +12,7 @@ import type { LuaFunction, LuaTable, Value } from './table.ts';
 export type Fields = Readonly<Record<string, Value>>;
 
 /** Lua's own function of this name. It takes and returns no tables or functions. */
-export type Native = (library: string, name: string) => LuaFunction;
+export type Native = (library: string, name: string) => (args: Value[]) => Value[];
 
 /** Matching recurses for the items of a pattern, and must stay far from the limit on Lua's call depth. */
 const MAX_PATTERN_LENGTH = 200;
@@ -26,18 +26,18 @@ export function baseFunctions(native: Native): Fields {
     // In Lua 5.1 this is not the function that `pairs` returns.
     next: args => nextPair(args),
     pairs: args => [nextPair, toTable(args[0]), undefined],
-    pcall: args => [true, ...call(args[0], args.slice(1))],
+    pcall: args => [true, ...all(call(args[0], args.slice(1)))],
     select(args) {
       if (args[0] instanceof LuaString && args[0].text === '#') return [args.length - 1];
       const index = toInteger(args[0]);
       return index > 0 ? args.slice(index) : fallBack();
     },
-    tonumber: args => (args.length === 1 ? [parseNumber(args[0], parse)] : tonumber(args)),
+    tonumber: args => (args.length === 1 ? parseNumber(args[0], parse) : tonumber(args)),
     tostring(args) {
       const value = firstOf(args);
       return [value === undefined || typeof value === 'boolean' ? interned(String(value ?? 'nil')) : toText(value)];
     },
-    type: args => [interned(typeOf(firstOf(args)))],
+    type: args => interned(typeOf(firstOf(args))),
     unpack: args => elementsOf(toTable(args[0]), args[1], args[2]),
   };
 }

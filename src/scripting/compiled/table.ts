@@ -1,8 +1,11 @@
 import { LuaString } from './lua-string.ts';
 import { fallBack, meter, STEPS } from './meter.ts';
 
-/** Takes ownership of its arguments. @returns its results, which the caller owns. */
-export type LuaFunction = (args: Value[]) => Value[];
+/** Takes ownership of its arguments. */
+export type LuaFunction = (args: Value[]) => Results;
+
+/** A single result needs no array. The caller owns an array. */
+export type Results = Value | Value[];
 
 /** A read-only global table such as `string`. Compiled code can only look up its fields. */
 export type LibraryTable = ReadonlyMap<string, Value>;
@@ -20,7 +23,7 @@ interface Slot {
   readonly index: number;
 }
 
-const NO_SLOTS: readonly Slot[] = [];
+const NO_SLOTS: readonly Slot[] = emptySlots(0);
 /** Larger integers are never in the array part. */
 const MAX_ARRAY_BITS = 26;
 /** Scratch space of `#rehash`: how many keys need an array part of 2^i elements, and fit no smaller one. */
@@ -60,6 +63,15 @@ export class LuaTable {
   get(key: Value): Value {
     if (this.#isInArray(key)) return this.#array[(key as number) - 1];
     return this.#find(key)?.value;
+  }
+
+  /** `get` for a string. */
+  getField(name: LuaString): Value {
+    const slots = this.#slots;
+    if (slots.length === 0) return undefined;
+    let slot: Slot | undefined = slots[name.hash & (slots.length - 1)]!;
+    for (; slot !== undefined && !equal(slot.key, name); slot = slot.next) meter.left -= STEPS_PER_COLLISION;
+    return slot?.value;
   }
 
   set(key: Value, value: Value): void {
@@ -181,18 +193,20 @@ export class LuaTable {
   /** Makes space for a key. The array part becomes the largest power of two that is more than half full. */
   #rehash(added: Key): void {
     meter.spend(STEPS.value * (this.#array.length + this.#slots.length));
-    let maxBits = -1;
-    let keys = 0;
-    const count = (key: Key): void => {
+    const array = this.#array;
+    const slots = this.#slots;
+    let keys = 1;
+    let maxBits = countNeed(added, -1);
+    for (let i = 0; i < array.length; i++) {
+      if (array[i] === undefined) continue;
       keys++;
-      if (typeof key !== 'number' || (key | 0) !== key || key < 1 || key > 2 ** MAX_ARRAY_BITS) return;
-      const bits = bitsFor(key);
-      while (maxBits < bits) needing[++maxBits] = 0;
-      needing[bits]!++;
-    };
-    for (let i = 0; i < this.#array.length; i++) if (this.#array[i] !== undefined) count(i + 1);
-    for (const slot of this.#slots) if (slot.value !== undefined) count(slot.key!);
-    count(added);
+      maxBits = countNeed(i + 1, maxBits);
+    }
+    for (let i = 0; i < slots.length; i++) {
+      if (slots[i]!.value === undefined) continue;
+      keys++;
+      maxBits = countNeed(slots[i]!.key!, maxBits);
+    }
     let size = 0;
     let inArray = 0;
     for (let bits = 0, fitting = 0; bits <= maxBits; bits++) {
@@ -221,10 +235,7 @@ export class LuaTable {
   #allocateSlots(fields: number): void {
     const size = fields === 0 ? 0 : 1 << bitsFor(fields);
     meter.spend(STEPS.allocation + STEPS_PER_SLOT * size);
-    const slots = new Array<Slot>(size);
-    for (let index = 0; index < size; index++)
-      slots[index] = { key: undefined, value: undefined, next: undefined, index };
-    this.#slots = slots;
+    this.#slots = size === 0 ? NO_SLOTS : emptySlots(size);
     this.#freeBelow = size;
   }
 }
@@ -236,6 +247,22 @@ export function equal(a: Value, b: Value): boolean {
   // Lua compares two pointers. This only bounds the time here.
   meter.left -= a.length >>> 6;
   return a.equals(b);
+}
+
+/** Counts a key in `needing`, which is valid up to the index `maxBits`. @returns the new `maxBits`. */
+function countNeed(key: Key, maxBits: number): number {
+  if (typeof key !== 'number' || (key | 0) !== key || key < 1 || key > 2 ** MAX_ARRAY_BITS) return maxBits;
+  const bits = bitsFor(key);
+  for (let unused = maxBits + 1; unused <= bits; unused++) needing[unused] = 0;
+  needing[bits]!++;
+  return Math.max(bits, maxBits);
+}
+
+function emptySlots(count: number): Slot[] {
+  const slots = new Array<Slot>(count);
+  for (let index = 0; index < count; index++)
+    slots[index] = { key: undefined, value: undefined, next: undefined, index };
+  return slots;
 }
 
 function nils(count: number): Value[] {

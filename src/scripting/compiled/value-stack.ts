@@ -5,7 +5,7 @@ import type { LuaStack } from '../lua/lua-stack.ts';
 import { interned, isTrue, parseNumber, toNumber, toTable, toText, typeOf } from './conversions.ts';
 import { LuaString } from './lua-string.ts';
 import { fallBack, MAX_VALUES, meter, STEPS } from './meter.ts';
-import { LuaTable, type Value } from './table.ts';
+import { LuaTable, type Results, type Value } from './table.ts';
 
 const NO_PAUSES: LuaStack['pauses'] = {
   stepsInSlice: 0,
@@ -32,11 +32,11 @@ export class ValueStack implements LuaStack {
   }
 
   /** Calls a host function. @returns its results. */
-  call(hostFunction: StackFunction, args: Value[]): Value[] {
+  call(hostFunction: StackFunction, args: Value[]): Results {
     meter.spend(STEPS.stackValue * args.length);
     this.reset(args);
     const results = hostFunction(this);
-    return results === 1 ? [args[this.#top - 1]] : args.slice(this.#top - results, this.#top);
+    return results === 1 ? args[this.#top - 1] : args.slice(this.#top - results, this.#top);
   }
 
   reset(values: Value[], top = values.length): void {

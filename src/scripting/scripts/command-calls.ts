@@ -5,13 +5,13 @@ import type { Executor } from '../../commands/execution/executor.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { MAX_KEY_BYTES } from '../../protocol/redis/key-limits.ts';
 import { FIRST_VERSION, type LogVersion, NEWEST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';
-import { MINUS } from '../../protocol/resp/ascii.ts';
 import { BlockPool } from '../../protocol/resp/block-pool.ts';
 import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { OUT_OF_MEMORY } from '../../storage/operations/outcome.ts';
 import { KEY_BYTES } from '../../types/dataset/dataset.ts';
 import { STEPS_PER_ELEMENT } from '../../types/dataset/shared-state.ts';
 import { DECLINED, type DirectHandler, DirectReply, type DirectResult } from '../direct/direct-handler.ts';
+import { isError } from './reply-to-lua.ts';
 import type { Callee, CallResult, ScriptHost, StepCounter } from './script-host.ts';
 import { chargeOfCommand, type FastTier } from './short-runs.ts';
 
@@ -28,12 +28,13 @@ const NOT_ALLOWED = 'ERR This Redis command is not allowed from script';
 
 type Access = 'allowed' | 'forbidden' | 'unknown';
 
-/** A cache, by command id. */
-const inNewestVersion: Access[] = [];
+/** A cache, by command id. It has no holes, which V8 would read with a generic lookup. */
+const inNewestVersion: (Access | undefined)[] = [];
 
 /** Whether scripts of this version can call the command. */
 function accessTo(command: RegisteredCommand, version: LogVersion): Access {
   if (version !== NEWEST_VERSION) return decide(command, version);
+  while (inNewestVersion.length <= command.id) inNewestVersion.push(undefined);
   inNewestVersion[command.id] ??= decide(command, version);
   return inNewestVersion[command.id]!;
 }
@@ -96,7 +97,7 @@ export interface ScriptPorts {
   /** Accounts for a call, and tries its direct handler. If that declines, `run` must follow. */
   beginCall(command: RegisteredCommand, args: readonly Buffer[], direct?: DirectHandler): DirectResult;
   /** Runs a command, which writes its reply to `executor.keys.reply`. */
-  run(command: RegisteredCommand, args: readonly Buffer[]): void;
+  readonly run: (command: RegisteredCommand, args: readonly Buffer[]) => void;
 }
 
 /** Executes the commands that a script calls, on this replica's dataset. */
@@ -121,6 +122,8 @@ export class CommandCalls implements ScriptHost {
   readonly #addCharge = (steps: number): void => {
     this.charge += steps;
   };
+  readonly #refuse = (error: string): void => this.#reply.error(error);
+  readonly #proceed = (): void => this.#executor.proceed();
 
   constructor(ports: ScriptPorts) {
     this.#ports = ports;
@@ -207,7 +210,7 @@ export class CommandCalls implements ScriptHost {
   }
 
   proceed(script = STOPPED_SCRIPT): CallResult {
-    return this.#runSlice(script, () => this.#executor.proceed());
+    return this.#runSlice(script, this.#proceed, undefined, undefined);
   }
 
   /** Whether a write command has started and must finish, even if its script was stopped. If so, call `proceed`. */
@@ -225,20 +228,16 @@ export class CommandCalls implements ScriptHost {
    * Runs a time slice of a command with the script's reply writer. `chargeSteps` throws when the script runs out of steps, so
    * the command is charged after the slice, never between two related changes. Old log versions stop some in the middle.
    */
-  #runSlice(script: StepCounter, slice: () => void): CallResult {
+  #runSlice<A, B>(script: StepCounter, slice: (a: A, b: B) => void, a: A, b: B): CallResult {
     const { charge } = this;
     const isChargedAfter = this.#isAtomic || this.#policy.version >= SINCE.shortScripts;
     this.commandSlices++;
-    this.#executor.redirected(
-      this.#reply,
-      slice,
-      isChargedAfter ? this.#addCharge : steps => script.chargeSteps(steps),
-    );
+    this.#executor.redirected(this.#reply, slice, isChargedAfter ? this.#addCharge : chargerOf(script), a, b);
     script.chargeSteps(this.charge - charge);
     if (this.#executor.isRunning) return undefined;
-    const reply = this.#reply.take();
-    this.charge += chargeOfCommand(reply.length);
-    this.#hasFailedCall ||= reply[0] === MINUS;
+    const reply = this.#reply.takeRange();
+    this.charge += chargeOfCommand(reply.end - reply.start);
+    this.#hasFailedCall ||= isError(reply);
     return reply;
   }
 
@@ -259,9 +258,8 @@ export class CommandCalls implements ScriptHost {
     script: StepCounter,
   ): CallResult {
     this.#reply.protocol = protocol;
-    return this.#runSlice(script, () =>
-      typeof command === 'string' ? this.#reply.error(command) : this.#ports.run(command, args),
-    );
+    if (typeof command === 'string') return this.#runSlice(script, this.#refuse, command, undefined);
+    return this.#runSlice(script, this.#ports.run, command, args);
   }
 
   /** The error texts are Redis's (script.c, `scriptCall`). */
@@ -284,7 +282,8 @@ export class CommandCalls implements ScriptHost {
     if (!this.#policy.mayWrite) return 'ERR Write commands are not allowed from read-only scripts.';
     // As in Redis, a script that has already written may continue to write.
     if (command.mayGrow && !this.#policy.mayGrow && !this.#hasWritten) return OUT_OF_MEMORY.error;
-    return Math.max(this.#writtenBytes() - this.#writtenBytesBefore, this.grownBytes()) > this.#writeLimit()
+    const bytes = Math.max(this.#writtenBytes() - this.#writtenBytesBefore, this.grownBytes());
+    return bytes > MIN_WRITE_LIMIT && bytes > this.#writeLimit()
       ? `ERR the script has written more than ${Math.floor(this.#writeLimit() / 2 ** 20)} MiB`
       : undefined;
   }
@@ -304,6 +303,10 @@ export class CommandCalls implements ScriptHost {
     if (isWarning) this.#ports.log.warn('a script logged a message', fields);
     else this.#ports.log.info('a script logged a message', fields);
   }
+}
+
+function chargerOf(script: StepCounter): (steps: number) => void {
+  return steps => script.chargeSteps(steps);
 }
 
 const STOPPED_SCRIPT: StepCounter = { chargeSteps: () => {} };

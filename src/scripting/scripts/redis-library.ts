@@ -1,10 +1,11 @@
+import { viewOf } from '../../lib/byte-range.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { printfG } from '../../protocol/redis/printf-g.ts';
 import { redisVersionIn } from '../../protocol/redis/redis-version.ts';
 import { shortestDouble } from '../../protocol/redis/shortest-double.ts';
 import { decimalBytes } from '../../protocol/resp/decimal.ts';
-import { errorIn, isErrorReply } from '../../protocol/resp/encoded-reply.ts';
+import { errorIn } from '../../protocol/resp/encoded-reply.ts';
 import { toInt } from '../lua/libraries/c-integers.ts';
 import {
   failArgument,
@@ -19,8 +20,8 @@ import type { LuaStack } from '../lua/lua-stack.ts';
 import type { HostFunction } from '../lua/machine.ts';
 import { bytesOfText } from '../lua/stack-reader.ts';
 import { stepsForBytes } from '../lua/wasm.ts';
-import { pushReply } from './reply-to-lua.ts';
-import type { ScriptHost } from './script-host.ts';
+import { isError, pushReply } from './reply-to-lua.ts';
+import type { CallResult, ScriptHost } from './script-host.ts';
 
 /** Redis's log levels for `redis.log`. */
 const LOG_LEVELS = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3 } as const;
@@ -180,7 +181,7 @@ export class RedisLibrary {
       return pauses.wait(coroutine, () => pushWhenDone(lua, host, raises));
     while (reply === undefined) reply = host.proceed(lua);
     pushReply(lua, reply);
-    return raises && isErrorReply(reply) ? lua.raise() : pauses.return(coroutine, 1);
+    return raises && isError(reply) ? lua.raise() : pauses.return(coroutine, 1);
   }
 
   #log(lua: LuaStack): number {
@@ -202,14 +203,14 @@ export class RedisLibrary {
 
 /** Continues a long command for one time slice. */
 function pushWhenDone(lua: LuaStack, host: ScriptHost, raises: boolean): number | undefined {
-  let reply: Buffer | undefined;
+  let reply: CallResult;
   while (reply === undefined) {
     if (lua.pauses.areDue) return undefined;
     reply = host.proceed(lua);
   }
-  if (raises && isErrorReply(reply)) {
+  if (raises && isError(reply)) {
     // The script can no longer catch the error, so it ends. An error without a code gets `ERR` later.
-    const error = errorIn(reply)!;
+    const error = errorIn(viewOf(reply))!;
     lua.fail(error.startsWith('ERR ') || lua.version < SINCE.partialErrors ? error.slice('ERR '.length) : error);
   }
   pushReply(lua, reply);

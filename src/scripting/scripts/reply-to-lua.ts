@@ -1,26 +1,31 @@
-import { COLON, CR, DOLLAR, MINUS, STAR, ZERO } from '../../protocol/resp/ascii.ts';
+import type { ByteRange } from '../../lib/byte-range.ts';
+import { COLON, CR, DOLLAR, MINUS, PLUS, STAR, ZERO } from '../../protocol/resp/ascii.ts';
 import type { LuaStack } from '../lua/lua-stack.ts';
 import { latin1Of } from '../lua/stack-reader.ts';
 
 const PERCENT = 0x25;
 
 /** Pushes a command's encoded reply, converted as in Redis (script_lua.c, `redisProtocolToLuaType`). */
-export function pushReply(lua: LuaStack, reply: Buffer): void {
+export function pushReply(lua: LuaStack, reply: ByteRange): void {
   new ReplyReader(reply).push(lua);
+}
+
+export function isError({ bytes, start }: ByteRange): boolean {
+  return bytes[start] === MINUS;
 }
 
 class ReplyReader {
   readonly #bytes: Buffer;
-  #at = 0;
+  #at: number;
 
-  constructor(bytes: Buffer) {
+  constructor({ bytes, start }: ByteRange) {
     this.#bytes = bytes;
+    this.#at = start;
   }
 
   push(lua: LuaStack): void {
     if (!lua.reserve(4)) lua.fail('too many values on the stack');
     const type = this.#bytes[this.#at++]!;
-    // Most replies are of these three types.
     if (type === DOLLAR || type === COLON) {
       const number = this.#integer();
       if (type === COLON) return lua.pushNumber(number);
@@ -28,11 +33,15 @@ class ReplyReader {
     }
     if (type === STAR) return this.#pushArray(lua, this.#integer());
     const head = this.#line();
+    if (type !== PLUS) return this.#pushOther(lua, type, head);
+    lua.newTable(0, 2);
+    lua.pushText(head);
+    lua.setField(-2, 'ok');
+  }
+
+  /** Errors, and the types that only RESP3 has. */
+  #pushOther(lua: LuaStack, type: number, head: string): void {
     switch (String.fromCharCode(type)) {
-      case '+':
-        lua.newTable(0, 2);
-        lua.pushText(head);
-        return lua.setField(-2, 'ok');
       case '-':
         lua.newTable(0, 2);
         lua.pushText(head);

@@ -1,4 +1,5 @@
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import type { ByteRange } from '../../lib/byte-range.ts';
 import type { DirectHandler, DirectReply } from '../direct/direct-handler.ts';
 
 export interface StepCounter {
@@ -7,7 +8,7 @@ export interface StepCounter {
 }
 
 /** A command's encoded reply, which is valid until the script ends. Undefined if it needs another time slice. */
-export type CallResult = Buffer | undefined;
+export type CallResult = ByteRange | undefined;
 
 /** What the name in a call stands for, unless commands are renamed. */
 export interface Callee {

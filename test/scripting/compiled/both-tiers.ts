@@ -3,6 +3,7 @@ import type { RegisteredCommand } from '../../../src/commands/core/registered-co
 import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
 import type { StateMachine } from '../../../src/keyspaces/strong/state-machine/state-machine.ts';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
+import { rangeOf } from '../../../src/lib/byte-range.ts';
 import type { LogVersion } from '../../../src/protocol/redis/log-version.ts';
 import { ReplyWriter } from '../../../src/protocol/resp/reply-writer.ts';
 import { meter } from '../../../src/scripting/compiled/meter.ts';
@@ -96,7 +97,7 @@ export class BothTiers {
 
   /** Repeats each complete compiled run in WebAssembly, to check the meter's bound. */
   #runAndMeasure(call: ScriptCall, version: LogVersion, host: ScriptHost, reply: ReplyWriter): FastRun | undefined {
-    const replies: Buffer[] = [];
+    const replies: CallResult[] = [];
     let commandSteps = 0;
     const recorded = <Result extends CallResult | DirectReply>(
       script: StepCounter,
@@ -107,7 +108,7 @@ export class BothTiers {
         script.chargeSteps(steps);
       };
       const result = run({ chargeSteps });
-      if (result !== undefined) replies.push(result instanceof DirectReply ? result.encode() : result);
+      if (result !== undefined) replies.push(result instanceof DirectReply ? rangeOf(result.encode()) : result);
       return result;
     };
     const recording: ScriptHost = {

@@ -7,17 +7,18 @@ import { generate } from '../../../src/scripting/compiled/code-generator.ts';
 import { LuaString } from '../../../src/scripting/compiled/lua-string.ts';
 import { NativeCalls } from '../../../src/scripting/compiled/native-calls.ts';
 import { OPERATORS } from '../../../src/scripting/compiled/operators.ts';
+import { Runtime } from '../../../src/scripting/compiled/runtime.ts';
 import { LuaTable } from '../../../src/scripting/compiled/table.ts';
 import { plant } from '../../support/plant.ts';
 import { BothTiers } from './both-tiers.ts';
 import { RandomPrograms } from './random-programs.ts';
 
+const natives = new NativeCalls(NEWEST_VERSION, LUA_MODULE);
+const { globals } = new Runtime(NEWEST_VERSION, natives);
+
 function javaScriptOf(script: string): string {
-  const { bytecode } = new NativeCalls(NEWEST_VERSION, LUA_MODULE).dump(
-    { sha: 'sha', source: Buffer.from(script) },
-    1e7,
-  )!;
-  return generate(readBytecode(bytecode).main).source;
+  const { bytecode } = natives.dump({ sha: 'sha', source: Buffer.from(script) }, 1e7)!;
+  return generate(readBytecode(bytecode).main, globals).source;
 }
 
 it("the generated code does not depend on a script's strings, numbers, names or comments", async () => {
@@ -33,15 +34,15 @@ it("the generated code does not depend on a script's strings, numbers, names or 
 });
 
 it('the generated code has only a fixed set of words, and no string or computed property', () => {
-  const keywords = 'const let for switch case if continue return undefined true false';
+  const keywords = 'const let for try finally if break continue return undefined true false';
   const words = new Set([
-    ...`${keywords} operators globals args more pc k v left spend slice`.split(' '),
+    ...`${keywords} operators main args more steps k v left spend slice`.split(' '),
     ...Object.keys(OPERATORS),
   ]);
   const programs = new RandomPrograms(1);
   for (let i = 0; i < 100; i++) {
     const source = javaScriptOf(programs.next()).replace('"use strict";', '');
-    expect(source.match(/\w+/g)!.filter(word => !words.has(word) && !/^[ruf]?\d+$/.test(word))).toEqual([]);
+    expect(source.match(/\w+/g)!.filter(word => !words.has(word) && !/^[rumkfcbl]?\d+$/.test(word))).toEqual([]);
     expect(source).not.toMatch(/['"`\\$]|[\w)\]]\[(?!\d+\])/);
   }
 });

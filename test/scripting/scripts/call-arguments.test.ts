@@ -1,6 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
+import { type ByteRange, rangeOf } from '../../../src/lib/byte-range.ts';
 import { LOG_VERSIONS } from '../../../src/protocol/redis/log-version.ts';
 import { ReplyWriter } from '../../../src/protocol/resp/reply-writer.ts';
 import { Lua } from '../../../src/scripting/lua/lua.ts';
@@ -16,9 +17,9 @@ const ARGUMENT = fc.oneof(
 
 function outcomeOf(runner: ScriptRunner, source: string, limit: number): object {
   const calls: string[][] = [];
-  const call = (args: readonly Buffer[]): Buffer => {
+  const call = (args: readonly Buffer[]): ByteRange => {
     calls.push(args.map(argument => argument.toString('hex')));
-    return Buffer.from(':1\r\n');
+    return rangeOf(Buffer.from(':1\r\n'));
   };
   const reply = new ReplyWriter();
   const script = { sha: 'sha', source: Buffer.from(source), keys: [], args: [] };

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
+import { rangeOf } from '../../../src/lib/byte-range.ts';
 import type { LogVersion } from '../../../src/protocol/redis/log-version.ts';
 import { BlockPool } from '../../../src/protocol/resp/block-pool.ts';
 import { ReplyWriter } from '../../../src/protocol/resp/reply-writer.ts';
@@ -47,7 +48,7 @@ it('a script does what the version of its log entry says, whatever came before',
 
 function stepsOf(version: LogVersion, expression: string): number {
   const host = {
-    call: () => Buffer.from('+OK\r\n'),
+    call: () => rangeOf(Buffer.from('+OK\r\n')),
     commandSlices: 0,
     charge: 0,
     callResolved: () => undefined,

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
+import { rangeOf } from '../../../src/lib/byte-range.ts';
 import type { LogVersion } from '../../../src/protocol/redis/log-version.ts';
 import { BlockPool } from '../../../src/protocol/resp/block-pool.ts';
 import { ReplyWriter } from '../../../src/protocol/resp/reply-writer.ts';
@@ -7,7 +8,7 @@ import { acquireRunner } from '../../../src/scripting/scripts/script-runner.ts';
 import { SLOW } from '../../support/long.ts';
 
 const HOST = {
-  call: () => Buffer.from('+OK\r\n'),
+  call: () => rangeOf(Buffer.from('+OK\r\n')),
   commandSlices: 0,
   charge: 0,
   callResolved: () => undefined,

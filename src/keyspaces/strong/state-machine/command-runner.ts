@@ -342,7 +342,7 @@ export class CommandRunner {
     if (maxStoredBytes !== undefined)
       executor.memory.restrict(REPLY_COPIES * maxStoredBytes, () => new DiskQuotaError());
     // Scripts and queries limit their own replies.
-    executor.countsReply = !command.isOnScripts && command.definition.scope !== 'indexes';
+    executor.countsReply = !command.isOnScripts && !command.isOnIndexes;
     this.effects.beginCommand(command, args);
     executor.run(this.#callHandler, command);
     // The arguments would keep their log entry in memory.
