@@ -22,6 +22,8 @@ export interface Increment {
 
 /** As for `parseShortInteger`: the sum of two is exact as a double. */
 const SHORT_INTEGER = /^-?[1-9]\d{0,14}$/;
+/** The sum of two has at most 15 digits, which a double keeps, and is never printed with an exponent. */
+const SHORT_DECIMAL = /^-?\d{1,8}(?:\.\d{1,6})?$/;
 const NO_NUMBER = new Uint8Array(0);
 /** The limit for a decimal sum: 10^308, in units of 10^−17. */
 export const MAX_UNITS = 10n ** 325n;
@@ -67,7 +69,12 @@ export function parseFloatUnits(text: string): bigint | undefined {
   return isInfinite(text) ? MAX_UNITS * (text.startsWith('-') ? -4n : 4n) : parseUnits(text);
 }
 
+function millionthsOf(shortDecimal: string): number {
+  return Math.round(1e6 * Number(shortDecimal));
+}
+
 function sumOfDecimals(a: string, b: string): Sum {
+  if (SHORT_DECIMAL.test(a) && SHORT_DECIMAL.test(b)) return { sum: String((millionthsOf(a) + millionthsOf(b)) / 1e6) };
   const [x, y] = [parseFloatUnits(a), parseFloatUnits(b)];
   if (x === undefined || y === undefined) return { error: NOT_A_FLOAT };
   const sum = x + y;
