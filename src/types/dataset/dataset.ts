@@ -1,4 +1,4 @@
-import type { ByteRange } from '../../lib/byte-range.ts';
+import { type ByteRange, copyBytes } from '../../lib/byte-range.ts';
 import type { ChunkedDoubles } from '../../lib/chunked-array.ts';
 import { NO_BYTES, ownCopy } from '../../lib/own-bytes.ts';
 import { COST, PER_TASK, workMeter } from '../../lib/time-slices.ts';
@@ -359,13 +359,14 @@ export class Dataset implements CollectionRecords {
   writeInto(key: Buffer, offset: number, bytes: Uint8Array): number {
     const live = this.#lookUp(key);
     const atMs = this.#keptExpiry(live);
-    const old = live === undefined ? NO_BYTES : this.#store.records.valueOf(live.ref)!;
+    const old = live === undefined ? NO_BYTES : this.#store.records.valueView(live.ref);
     // A large value may be modified in place, so listeners must see it first.
     const previous = this.#release(key, undefined);
     const length = Math.max(old.length, offset + bytes.length);
-    const value = length > MAX_INLINE_VALUE ? this.#growing.extend(old, offset, length) : extended(old, length);
-    if (value.buffer !== old.buffer) this.work.add(COST.record * (old.length >>> 10));
-    value.set(bytes, offset);
+    const isLarge = length > MAX_INLINE_VALUE;
+    const value = isLarge ? this.#growing.extend(old, offset, length) : extended(old, length);
+    if (!isLarge || value.buffer !== old.buffer) this.work.add(COST.record * (old.length >>> 10));
+    copyBytes(bytes, 0, value, offset, bytes.length);
     this.#countWritten(key, length, Math.max(bytes.length, length - old.length));
     this.#write(key, value, 0, length, atMs, previous, undefined);
     return length;
@@ -571,7 +572,7 @@ export class Dataset implements CollectionRecords {
 }
 
 function extended(value: Uint8Array, length: number): Buffer {
-  const copy = Buffer.alloc(length);
-  copy.set(value);
-  return copy;
+  const copy = Buffer.allocUnsafe(length);
+  copyBytes(value, 0, copy, 0, value.length);
+  return length > value.length ? copy.fill(0, value.length) : copy;
 }
