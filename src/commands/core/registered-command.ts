@@ -13,6 +13,9 @@ import type { Server } from './server.ts';
 const NO_INDEXES: readonly number[] = [];
 const ONLY_FIRST: readonly number[] = [1];
 
+/** As in Redis, these commands only inspect a key. So do those of the containers `OBJECT` and `MEMORY`. */
+const INSPECTS = /^(?:type|exists|p?ttl|p?expiretime|watch|(?:object|memory|coterie)\|.*)$/;
+
 /** A command in the table, with derived values. All instances share one object shape, which keeps dispatch fast. */
 export class RegisteredCommand implements CommandSpec {
   readonly definition: Command;
@@ -54,6 +57,8 @@ export class RegisteredCommand implements CommandSpec {
   readonly isPureRead: boolean;
   /** Whether the first argument is the only key that the command accesses. */
   readonly hasOneKey: boolean;
+  /** Whether the command resets the idle time of its keys. A script leaves that to the commands that it calls. */
+  readonly touchesKeys: boolean;
   readonly isPublication: boolean;
   readonly isAdmin: boolean;
   /** Whether operators use the command to inspect or repair a node. */
@@ -110,6 +115,7 @@ export class RegisteredCommand implements CommandSpec {
     this.#fitsRuns = ['keys', 'dataset', 'scripts'].includes(scope) && this.hasKeys && !this.#isAlwaysBarrier;
     this.hasOneKey =
       this.hasKeys && keys.first === 1 && keys.last === 1 && !isElsewhere && definition.keyPatternIndex === undefined;
+    this.touchesKeys = this.hasKeys && !this.isOnScripts && !INSPECTS.test(this.fullName);
     this.isPublication = scope === 'channels';
     this.isAdmin = this.has('admin');
     this.isOperational = this.isAdmin || container === 'coterie';

@@ -3,9 +3,6 @@ import type { RegisteredCommand } from '../../commands/core/registered-command.t
 /** 4 MiB. After `n` other keys have been used, a key's cell is still its own with probability e^(−n / CELLS). */
 const CELLS = 1 << 20;
 
-/** As in Redis, these commands only inspect a key. So do those of the containers `OBJECT` and `MEMORY`. */
-const INSPECTS = /^(?:type|exists|p?ttl|p?expiretime|watch|(?:object|memory|coterie)\|.*)$/;
-
 /**
  * When this node's clients last used each key, for `OBJECT IDLETIME`. Records have no space for a time, so the keys are
  * hashed into a fixed table. Keys that share a cell, or a name in different databases, all get the latest time: a key
@@ -19,8 +16,6 @@ export class AccessTimes {
   /** Cells to be written. Writing several together overlaps their cache misses. */
   readonly #due = new Int32Array(64);
   #dueCount = 0;
-  /** Whether a command uses its keys, by its id. A script uses only those of the commands that it calls. */
-  readonly #usesKeys: (boolean | undefined)[] = [];
 
   constructor(nowMs: number) {
     this.#startedMs = nowMs;
@@ -33,8 +28,7 @@ export class AccessTimes {
 
   /** Records an access to the command's keys. @param isNoTouch whether the client has `CLIENT NO-TOUCH` on. */
   record(command: RegisteredCommand, args: readonly Buffer[], isNoTouch = false): void {
-    this.#usesKeys[command.id] ??= command.hasKeys && !command.isOnScripts && !INSPECTS.test(command.fullName);
-    if (!this.#usesKeys[command.id] || (isNoTouch && !command.isWrite && command.fullName !== 'touch')) return;
+    if (!command.touchesKeys || (isNoTouch && !command.isWrite && command.fullName !== 'touch')) return;
     if (command.hasOneKey) this.#touch(args[1]!);
     else for (const index of command.keyIndexes(args)) this.#touch(args[index]!);
   }

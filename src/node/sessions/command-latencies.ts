@@ -42,7 +42,10 @@ export class CommandLatencies {
   #add(db: number, command: RegisteredCommand): CommandLatency {
     const latency = new CommandLatency(db, command);
     this.#byDb[db] ??= [];
-    this.#byDb[db][command.id] = latency;
+    const byId = this.#byDb[db];
+    // V8 turns an array with a large gap into a hash table.
+    while (byId.length < command.id) byId.push(undefined);
+    byId[command.id] = latency;
     return latency;
   }
 
