@@ -143,7 +143,7 @@ export class ClientSocketPump implements Sender, Reader {
       this.#countMemory();
       if (!this.#mayRead()) socket.pause();
       // With all replies still pending there is nothing to write yet.
-      if (!isCaughtUp || output.byteLength > 0 || connection.isClosing) this.wake();
+      if (!isCaughtUp || (output.byteLength > 0 && !this.session.holdsOutput) || connection.isClosing) this.wake();
       else if (this.#decoder.bufferedBytes > this.#limits.queryBufferLimitBytes) this.#dropOversizedQuery();
     });
     socket.on('drain', () => this.#repliesWritten());

@@ -289,10 +289,12 @@ export class ReplyQueue {
 
   /** Runs the action once all currently pending replies can be sent. */
   whenReady(action: () => void): void {
-    const last = this.#last;
-    if (last === undefined) return action();
-    last.callbacks ??= [];
-    last.callbacks.push(action);
+    runAfter(this.#last, action);
+  }
+
+  /** Runs the action once the first pending reply can be sent. */
+  whenFirstReady(action: () => void): void {
+    runAfter(this.#first, action);
   }
 
   /** Advances to the next command. */
@@ -335,6 +337,12 @@ export class ReplyQueue {
     if (held instanceof ReplyWriter) this.ready.append(held);
     else this.ready.copy(held);
   }
+}
+
+function runAfter(pending: PendingReply | undefined, action: () => void): void {
+  if (pending === undefined) return action();
+  pending.callbacks ??= [];
+  pending.callbacks.push(action);
 }
 
 function commandsOf({ calls }: PendingReply): number {

@@ -117,6 +117,23 @@ describe('The commands of one socket read', () => {
     expect(client.pipeline(['DEL a', 'SET c 3', 'GET b', 'INCR b'])).toMatch(/^:1 -OOM [^$]* \$1 2 -OOM [^$]*$/);
   });
 
+  it.for([
+    { lines: ['MULTI', 'SET k v', 'EXEC'], isDelayed: true },
+    { lines: [`ECHO ${'x'.repeat(20_000)}`, 'SET k v'], isDelayed: false },
+    { lines: ['PING', 'BLPOP l 0'], isDelayed: false },
+  ])('delay short immediate replies until that of $lines.1 follows: $isDelayed', ({ lines, isDelayed }) => {
+    const nodes = cluster();
+    const client = nodes.client('n1', 'SET k v');
+    client.session.received(1);
+    client.sendTogether(lines);
+    expect(client.session.holdsOutput).toBe(isDelayed);
+    nodes.advance(200);
+    // A later request delays none of them.
+    client.session.received(1);
+    client.sendTogether(['SET k v']);
+    expect(client.session.holdsOutput).toBe(false);
+  });
+
   it('run once each on all replicas if their entry ends in between', () => {
     const nodes = cluster();
     const client = nodes.client('n1', `SETRANGE large ${8 << 20} x`);
