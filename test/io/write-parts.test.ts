@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { writeEagerly } from '../../src/io/write-parts.ts';
+import { EagerWriter } from '../../src/io/write-parts.ts';
 
 async function connection(): Promise<{ client: Socket; socket: Socket }> {
   const server = createServer().listen(0, '127.0.0.1');
@@ -21,7 +21,7 @@ async function connection(): Promise<{ client: Socket; socket: Socket }> {
 it('bypasses the stream in this version of Node.js', async () => {
   const { client, socket } = await connection();
   const write = vi.spyOn(socket, 'write');
-  writeEagerly(socket, [Buffer.from('+OK\r\n')]);
+  new EagerWriter(socket).write([Buffer.from('+OK\r\n')]);
   expect(String(await once(client, 'data'))).toBe('+OK\r\n');
   expect(write).not.toHaveBeenCalled();
 });
@@ -30,7 +30,7 @@ it('does not overtake what the stream holds', async () => {
   const { client, socket } = await connection();
   socket.cork();
   socket.write('a');
-  writeEagerly(socket, [Buffer.from('b')]);
+  new EagerWriter(socket).write([Buffer.from('b')]);
   socket.end();
   expect(String(await buffer(client))).toBe('ab');
 });
@@ -40,8 +40,18 @@ it("loses nothing when the kernel's buffer fills", async () => {
   const sent: Buffer[] = [];
   while (socket.writableLength < 50_000) {
     sent.push(randomBytes(10_007));
-    writeEagerly(socket, sent.slice(-1));
+    new EagerWriter(socket).write(sent.slice(-1));
   }
   socket.end();
   expect((await buffer(client)).equals(Buffer.concat(sent))).toBe(true);
+});
+
+it('writes nothing to the connection that has taken over the descriptor of a destroyed one', async () => {
+  const { socket } = await connection();
+  const writer = new EagerWriter(socket);
+  await once(socket.destroy(), 'close');
+  const later = await Promise.all([connection(), connection()]);
+  writer.write([Buffer.from('secret')]);
+  const ends = later.flatMap(({ client, socket }) => [client.end(), socket.end()]);
+  expect(await Promise.all(ends.map(async end => String(await buffer(end))))).toEqual(['', '', '', '']);
 });

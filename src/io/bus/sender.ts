@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import type { BlockPool } from '../../protocol/resp/block-pool.ts';
 import type { Backpressure } from '../backpressure.ts';
 import type { FlushQueue } from '../flush-queue.ts';
-import { writeEagerly } from '../write-parts.ts';
+import { EagerWriter } from '../write-parts.ts';
 import { Batch } from './batch.ts';
 import { FrameWriter } from './frame-writer.ts';
 import type { BusLimits } from './limits.ts';
@@ -24,6 +24,7 @@ export interface SenderContext {
  */
 export class Sender {
   readonly #socket: Socket;
+  readonly #socketWriter: EagerWriter;
   readonly #context: SenderContext;
   readonly #writer: FrameWriter;
   readonly #batch = new Batch();
@@ -39,6 +40,7 @@ export class Sender {
 
   constructor(socket: Socket, context: SenderContext) {
     this.#socket = socket;
+    this.#socketWriter = new EagerWriter(socket);
     this.#context = context;
     this.#writer = new FrameWriter(context.pool, context.limits);
   }
@@ -118,7 +120,7 @@ export class Sender {
   #write(): void {
     const socket = this.#socket;
     this.#unconfirmedBytes += this.#batch.bytes;
-    writeEagerly(socket, this.#batch.parts, this.#onWritten);
+    this.#socketWriter.write(this.#batch.parts, this.#onWritten);
     if (socket.writableLength === 0) this.#batch.release(this.#context.pool);
     else this.#writing = true;
   }

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { Fifo } from '../../lib/fifo.ts';
-import { writeEagerly, writeParts } from '../write-parts.ts';
+import { EagerWriter, writeParts } from '../write-parts.ts';
 
 /** Limit on one socket write. The socket reports only complete writes, so this is also the precision of `readBytes`. */
 const MAX_WRITE_BYTES = 1024 * 1024;
@@ -13,6 +13,7 @@ const NOTHING = Buffer.alloc(0);
  */
 export class UnreadReplies {
   readonly #socket: Socket;
+  readonly #writer: EagerWriter;
   readonly #onWritten: () => void;
   /** `onWritten`, if the socket never completes a write synchronously, as with TLS. */
   readonly #afterEachWrite: (() => void) | undefined;
@@ -24,6 +25,7 @@ export class UnreadReplies {
   /** @param onWritten called when `sendMore` can make progress, or reply buffers may be reused. */
   constructor(socket: Socket, onWritten: () => void) {
     this.#socket = socket;
+    this.#writer = new EagerWriter(socket);
     this.#onWritten = onWritten;
     this.#afterEachWrite = socket instanceof TLSSocket ? onWritten : undefined;
   }
@@ -51,7 +53,7 @@ export class UnreadReplies {
   send(segments: readonly Buffer[], bytes: number): void {
     this.#addedBytes += bytes;
     if (bytes <= MAX_WRITE_BYTES && !this.isWaiting) {
-      writeEagerly(this.#socket, segments, this.#afterEachWrite);
+      this.#writer.write(segments, this.#afterEachWrite);
       return;
     }
     // An empty write with a callback is the only way to learn when a pending short write completes.
