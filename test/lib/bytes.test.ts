@@ -2,7 +2,6 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, MalformedMessageError } from '../../src/lib/byte-reader.ts';
 import { ByteWriter } from '../../src/lib/byte-writer.ts';
-import { equalsInConstantTime } from '../../src/lib/constant-time.ts';
 import { crc16 } from '../../src/protocol/redis/crc16.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
 
@@ -130,17 +129,5 @@ describe('slots', () => {
     expect(slotOf(Buffer.from('{user1000}.following'))).toBe(slotOf(Buffer.from('{user1000}.followers')));
     expect(slotOf(Buffer.from('foo{}{bar}'))).toBe(crc16(Buffer.from('foo{}{bar}')) & 16_383);
     expect(slotOf(Buffer.from('foo{{bar}}zap'))).toBe(crc16(Buffer.from('{bar')) & 16_383);
-  });
-});
-
-describe('equalsInConstantTime', () => {
-  it('is true for equal bytes and no others', async () => {
-    const bytes = fc.uint8Array({ maxLength: 20 });
-    await fc.assert(
-      fc.property(bytes, bytes, (a, b) => {
-        expect(equalsInConstantTime(a, a.slice())).toBe(true);
-        expect(equalsInConstantTime(a, b)).toBe(Buffer.from(a).equals(b));
-      }),
-    );
   });
 });

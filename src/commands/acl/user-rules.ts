@@ -1,5 +1,4 @@
-import { equalsInConstantTime } from '../../lib/constant-time.ts';
-import { sha256Hex } from '../../lib/sha.ts';
+import { sha256Hex, timingSafeEqual } from '../../lib/sha.ts';
 import type { CommandCatalog } from '../core/description.ts';
 import { Permissions } from './permissions.ts';
 import { RuleError } from './rule-error.ts';
@@ -107,7 +106,7 @@ export class UserRules {
 
   /** Whether the user is enabled and either needs no password or has one of these password hashes. */
   admits(given: readonly string[]): boolean {
-    const isGiven = (hash: string) => given.some(each => equalsInConstantTime(Buffer.from(hash), Buffer.from(each)));
+    const isGiven = (hash: string) => given.some(each => timingSafeEqual(Buffer.from(hash), Buffer.from(each)));
     return this.#isOn && (!this.needsPassword || this.hashes.some(isGiven));
   }
 

@@ -1,7 +1,7 @@
 import { ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
-import { equalsInConstantTime } from '../../lib/constant-time.ts';
 import { type HashKey, halfSipHash } from '../../lib/half-sip-hash.ts';
+import { timingSafeEqual } from '../../lib/sha.ts';
 
 export interface Token {
   /** The ring epoch in which the issuing node determined what all owners of a key hold. */
@@ -52,7 +52,7 @@ export class SessionTokens {
     // Node.js ignores characters that are not base64url.
     if (bytes.length <= MAC_BYTES || bytes.toString('base64url') !== token) return undefined;
     const signed = bytes.subarray(0, -MAC_BYTES);
-    if (!equalsInConstantTime(this.#macOf(signed), bytes.subarray(-MAC_BYTES))) return undefined;
+    if (!timingSafeEqual(this.#macOf(signed), bytes.subarray(-MAC_BYTES))) return undefined;
     return tokenIn(signed);
   }
 
