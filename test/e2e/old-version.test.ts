@@ -55,7 +55,7 @@ it('a node opens the data directory of 0.1.0, and gains the keyspaces that were 
   unpack('0.1.0');
   cluster = await TestCluster.start(1, ['--data-dir', join(directory, 'data')]);
   for (const db of [0, 1]) await expectStrings(cluster.client(0, db));
-  expect(await cluster.client(0).call('COTERIE', 'GROUPS', 'FOUND', '3')).toBe('OK');
+  expect(await cluster.client(0).call('COTERIE', 'GROUPS', 'BOOTSTRAP', '3')).toBe('OK');
   for (const db of [0, 1, 2, 3]) expect(await cluster.client(0, db).hset('hash', 'field', 'value')).toBe(1);
 });
 

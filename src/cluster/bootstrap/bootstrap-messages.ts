@@ -32,7 +32,7 @@ const namedActors = list<NamedActor>(z.tuple([name, actor]), MAX_MEMBERS);
 /**
  * The bootstrap messages. Earlier releases called the bootstrap "founding", and the word survives where peers or users
  * depend on it: the control message kind `founding`, the field `founders`, the INFO field `founded`, the console state
- * `unfounded`, error texts and `COTERIE GROUPS FOUND`.
+ * `unfounded`, and error texts.
  *
  * - `hello`: a node without a cluster announces itself and the candidates met since its last `hello`, periodically all
  *   of them. A cluster member treats it as a join request, and responds `welcome`, `wait` or `refused` with its nonce.

@@ -229,8 +229,7 @@ const GROUPS: ConnectionCommand<ClusterPort & ReplicationPort> = {
 function bootstrapGroup({ args, connection, reply, server }: CommandContext<ClusterPort & ReplicationPort>): void {
   const [, , verb, group, force, ...rest] = args;
   const isForced = force !== undefined && isKeyword(force, 'force');
-  const isBootstrap = isKeyword(verb!, 'bootstrap') || isKeyword(verb!, 'found');
-  if (!isBootstrap || group === undefined || (force !== undefined && !isForced) || rest.length > 0)
+  if (!isKeyword(verb!, 'bootstrap') || group === undefined || (force !== undefined && !isForced) || rest.length > 0)
     return reply.error(SYNTAX_ERROR);
   if (isKeyword(group, 'placement')) {
     const fill = server.deferReply(connection);

@@ -16,7 +16,7 @@ export const COTERIE_HELP: Readonly<Record<string, readonly string[]>> = {
   FEEDS: ['List the change feeds of this database.'],
   'GROUPS [BOOTSTRAP <db>[/<shard>]|PLACEMENT [FORCE]]': [
     'List the Raft groups of strong keyspaces: leader, term, members and applied indexes.',
-    'BOOTSTRAP (or FOUND) starts a new group from the most recent replica after a majority was lost.',
+    'BOOTSTRAP starts a new group from the most recent replica after a majority was lost.',
     'FORCE does so even if other voters may return; writes that only they have are lost.',
     'PLACEMENT names the group that commits ring changes.',
   ],

@@ -79,7 +79,7 @@ describe('A log entry that throws', () => {
     expect(headline).toBe('Database 3 is unavailable');
     expect(problems[0]!.steps.at(-1)!.command!.line).toContain('COTERIE GROUPS BOOTSTRAP 3 FORCE');
 
-    expect(nodes.reply(stopped[0]!, 0, 'COTERIE GROUPS FOUND 3 FORCE')).toBe('+OK');
+    expect(nodes.reply(stopped[0]!, 0, 'COTERIE GROUPS BOOTSTRAP 3 FORCE')).toBe('+OK');
     nodes.advance(10_000);
     expect(stoppedNodes(nodes)).toEqual([]);
     expect(groupSeenBy(nodes, 'n1').members.filter(({ isVoter }) => isVoter)).toHaveLength(3);
@@ -100,7 +100,7 @@ describe('A log entry that throws', () => {
     expect(nodes.look().diagnosis.headline).toBe(
       `Clients are served, but the log of database 3 has a failing entry on ${stopped}`,
     );
-    expect(nodes.reply(stopped!, 0, 'COTERIE GROUPS FOUND 3 FORCE')).toMatch(/^-ERR the keyspace has a leader/);
+    expect(nodes.reply(stopped!, 0, 'COTERIE GROUPS BOOTSTRAP 3 FORCE')).toMatch(/^-ERR the keyspace has a leader/);
     nodes.crash(stopped!);
     nodes.start(stopped!);
     nodes.advance(10_000);

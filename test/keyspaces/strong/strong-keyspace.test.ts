@@ -150,11 +150,11 @@ describe('a strong keyspace on three nodes', () => {
     expect(client.call(`SET more ${value}`)).toBe('+OK\r\n');
   });
 
-  it.each(['BOOTSTRAP', 'FOUND'])('restarts from one node with GROUPS %s after a majority was lost', SLOW, verb => {
+  it('restarts from one node with GROUPS BOOTSTRAP after a majority was lost', SLOW, () => {
     const nodes = threeStrong();
     const client = new StrongClient(nodes, 'n1');
     expect(client.call('SET k v')).toBe('+OK\r\n');
-    expect(client.call(`COTERIE GROUPS ${verb} 3`)).toMatch(/^-ERR the keyspace has a leader, n\d/);
+    expect(client.call('COTERIE GROUPS BOOTSTRAP 3')).toMatch(/^-ERR the keyspace has a leader, n\d/);
     for (const lost of ['n2', 'n3']) nodes.kill(lost);
     for (const lost of ['n2', 'n3']) nodes.add(lost, { keyspaces: [EVENTUAL, STRONG] });
     linkAll(nodes);
@@ -164,7 +164,7 @@ describe('a strong keyspace on three nodes', () => {
     expect(client.replies()).toBe(
       '-UNAVAILABLE no leader: 1 of 3 voters reachable; 2 are lost for good, and COTERIE GROUPS BOOTSTRAP 3 restarts the group from the best replica that is left\r\n',
     );
-    expect(client.call(`COTERIE GROUPS ${verb} 3`)).toBe('+OK\r\n');
+    expect(client.call('COTERIE GROUPS BOOTSTRAP 3')).toBe('+OK\r\n');
     nodes.advance(5_000);
     for (const node of ['n1', 'n2', 'n3']) expect(new StrongClient(nodes, node).call('GET k')).toBe('$1\r\nv\r\n');
     nodes.kill('n1');
@@ -182,7 +182,7 @@ describe('a strong keyspace on three nodes', () => {
     nodes.advance(5_000);
     client.call('SET k after');
     const operator = new StrongClient(nodes, away);
-    expect(operator.call('COTERIE GROUPS FOUND 3')).toBe(
+    expect(operator.call('COTERIE GROUPS BOOTSTRAP 3')).toBe(
       `-ERR ${[leader, other].sort().join(' and ')} may come back, with later writes: to give those up, add the word FORCE\r\n`,
     );
     nodes.lost = () => false;
@@ -190,7 +190,7 @@ describe('a strong keyspace on three nodes', () => {
     expect(operator.call('GET k')).toBe('$5\r\nafter\r\n');
     nodes.lost = ({ from, to }) => from === away || to === away;
     nodes.advance(20_000);
-    expect(operator.call('COTERIE GROUPS FOUND 3 FORCE')).toBe('+OK\r\n');
+    expect(operator.call('COTERIE GROUPS BOOTSTRAP 3 FORCE')).toBe('+OK\r\n');
     expect(operator.call('GET k')).toBe('$5\r\nafter\r\n');
   });
 
@@ -208,7 +208,7 @@ describe('a strong keyspace on three nodes', () => {
     linkAll(nodes);
     nodes.advance(10_000);
     const operator = new StrongClient(nodes, left);
-    expect(operator.call('COTERIE GROUPS FOUND 3')).toBe('+OK\r\n');
+    expect(operator.call('COTERIE GROUPS BOOTSTRAP 3')).toBe('+OK\r\n');
     expect(operator.call('GET k')).toBe('$5\r\nafter\r\n');
   });
 
@@ -230,7 +230,7 @@ describe('a strong keyspace on three nodes', () => {
     for (const lost of [leader!, other]) nodes.nodes.get(left)!.linkDown(lost);
     nodes.advance(3_000);
     const operator = new StrongClient(nodes, left);
-    expect(operator.call('COTERIE GROUPS FOUND 3 FORCE')).toBe('+OK\r\n');
+    expect(operator.call('COTERIE GROUPS BOOTSTRAP 3 FORCE')).toBe('+OK\r\n');
     drive.flushMs = () => 1;
     nodes.advance(2_000);
     expect(operator.call('GET n')).toBe('$1\r\n2\r\n');

@@ -57,7 +57,7 @@ describe('A user', () => {
     const { admin, ann } = withAnn();
     admin.call('ACL SETUSER ann %W~drop:* -@admin');
     expect(ann.call('COTERIE CONFLICTS drop:1')).toBe(NO_KEY);
-    expect(ann.call('COTERIE GROUPS FOUND 3 FORCE')).toMatch(/^-NOPERM/);
+    expect(ann.call('COTERIE GROUPS BOOTSTRAP 3 FORCE')).toMatch(/^-NOPERM/);
   });
 
   it('shows in CLIENT LIST, and CLIENT KILL finds it at any node', () => {
