@@ -35,7 +35,7 @@ const MAX_STALE_SHARE = 0.01;
 const MIN_ROUND_TRIP_MS = 50;
 const MAX_FAILURES_SHOWN = 10;
 
-/** Whether a command does not suit the value that it found. Some workloads write one key as several types. */
+/** Whether a command does not suit the value that it found. */
 export function isTypeError(reply: unknown): boolean {
   return reply instanceof Error && /^(WRONGTYPE|ERR value is not an integer)/.test(reply.message);
 }
@@ -114,7 +114,7 @@ export class AvailabilityCheck {
       this.#crossed ??= `an operation at a local level took ${Math.round(nowMs - startMs)} ms: ${request.describe()}`;
     const isStale = reply instanceof Error && reply.message.startsWith('STALE');
     if (isStale) this.#stale[this.#condition]++;
-    const isServed = outcome === 'ok' || isTypeError(reply);
+    const isServed = outcome === 'ok' || (request.mixesTypes === true && isTypeError(reply));
     const isContested =
       this.#global.has(request) && reply instanceof Error && reply.message.includes('has replaced this one');
     this.#count(this.#condition, request, isStale || isContested || (isServed && nowMs - startMs < MAX_LATENCY_MS));

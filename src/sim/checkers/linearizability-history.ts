@@ -22,7 +22,7 @@ export interface ClientOperation {
  */
 export type Outcome = 'completed' | 'indeterminate' | 'refused';
 
-const REFUSALS: readonly string[] = ['UNAVAILABLE', 'EXECABORT', 'LOADING', 'BUSY', 'CLUSTERDOWN', 'STALE'];
+const REFUSALS: readonly string[] = ['UNAVAILABLE', 'EXECABORT', 'LOADING', 'BUSY', 'CLUSTERDOWN'];
 
 export function outcomeOf({ reply }: ClientOperation): Outcome {
   if (reply === undefined) return 'indeterminate';

@@ -3,6 +3,7 @@ import { randomBelow, randomChance, randomElement, randomFraction } from '../../
 import type { SeededRandom } from '../../lib/seeded-random.ts';
 import { isTypeError } from '../checkers/availability.ts';
 import { type ClientOperation, type Command, checkLinearizability } from '../checkers/linearizability.ts';
+import { codeOf } from '../checkers/linearizability-history.ts';
 import { formatOperation } from '../checkers/linearizability-report.ts';
 import { type SimKey, toSimKey } from '../checkers/stored-key.ts';
 import { leaderlessOf, storedKeyspace } from '../checkers/stored-keyspace.ts';
@@ -149,12 +150,13 @@ export class TransactionWorkload implements ReportedWorkload, Checker {
     this.#home = undefined;
   }
 
-  /** The history ends with the converged state, as each node reads it. */
+  /** The history ends with the converged state, as each node reads it. An operation that got `STALE` has not run. */
   #checkHistory(keyspace: Keyspace): void {
     const { machines, report } = this.#world;
     for (const process of machines.running()) this.#send(keyspace, process, SLOTS.flat().flatMap(readsOf));
-    const { verdict, explanation } = checkLinearizability(keyspace.history);
-    if (verdict === 'linearizable') this.#linearized += keyspace.history.length;
+    const history = keyspace.history.filter(({ reply }) => reply === undefined || codeOf(reply) !== 'STALE');
+    const { verdict, explanation } = checkLinearizability(history);
+    if (verdict === 'linearizable') this.#linearized += history.length;
     else report({ kind: 'not-linearizable', what: `db ${keyspace.policy.db} is ${verdict}.\n${explanation}` });
   }
 
@@ -186,12 +188,14 @@ export class TransactionWorkload implements ReportedWorkload, Checker {
     const sent = { ...request, connection: `${name}@${node}`, sentMs: time.nowMs };
     const operation: ClientOperation = { ...sent, repliedMs: undefined, reply: undefined };
     const isCalm = this.#home !== undefined;
-    if (isCalm && acknowledge === undefined) history.push(operation);
+    const mixesTypes = acknowledge === undefined;
+    if (isCalm && mixesTypes) history.push(operation);
     return {
+      mixesTypes,
       commands: (command[0] === 'EXEC' ? [['MULTI'], ...queued, command] : [command]).map(toArgs),
       ended: (outcome, reply) => {
         // If a transaction fails, each of its commands has the error.
-        const failure = [reply].flat().find(each => each instanceof Error && !isTypeError(each));
+        const failure = [reply].flat().find(each => each instanceof Error && !(mixesTypes && isTypeError(each)));
         if (outcome !== 'lost')
           Object.assign(operation, { repliedMs: time.nowMs, reply: toReply(failure ?? reply, request) });
         const isExcused = failure instanceof Error && EXCUSED.test(failure.message) && ++this.#excused <= MAX_EXCUSED;

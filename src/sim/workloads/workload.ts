@@ -103,6 +103,8 @@ export interface Connection {
 export interface Request {
   /** One command, or several such as `MULTI` … `EXEC`. The last reply is the result. */
   readonly commands: readonly (readonly Buffer[])[];
+  /** Whether its keys are written as several types, so that an error about the type of a value is a correct reply. */
+  readonly mixesTypes?: boolean;
   /** Whether it may take long even without a fault, because it concerns all keys or very many fields. */
   readonly isUnbounded?: boolean;
   /** For an operation in steps, such as a scan: the command that follows this reply, or undefined after the last. */

@@ -43,6 +43,18 @@ describe('The availability checker', () => {
     expect(violation!.what).toContain('get k at 1001');
   });
 
+  it.for([
+    { mixesTypes: false, failed: 1 },
+    { mixesTypes: true, failed: 0 },
+  ])('accepts a value that is not an integer only if types are mixed: $mixesTypes', ({ mixesTypes, failed }) => {
+    const check = new AvailabilityCheck();
+    const request: Request = { commands: [], mixesTypes, ended: () => {}, describe: () => 'incr k' };
+    check.open('fault-free');
+    check.began(request, 0);
+    check.ended(request, 'refused', new Error('ERR value is not an integer or out of range'), 1);
+    expect(check.conditions['fault-free']).toEqual({ operations: 1, failed });
+  });
+
   it('counts an error, a lost connection and a late reply as failures, but not a reply just in time', () => {
     const clients = new Clients();
     clients.check.open('fault-free');

@@ -149,6 +149,7 @@ describe('a history is linearizable', () => {
 
 describe('a history is not linearizable', () => {
   test.each([
+    ['a read is refused as stale', 'a 0-10 GET k → -STALE the session has seen later data'],
     [
       'stale read',
       `a  0-10  SET k 1 → OK
