@@ -1,7 +1,5 @@
-import { SINCE } from '../../protocol/redis/log-version.ts';
-import { parseInteger } from '../../protocol/resp/int64.ts';
 import { isKeyword } from '../core/arguments.ts';
-import { MAX_TIMEOUT_MS, TIMEOUT_OUT_OF_RANGE } from '../core/blocking.ts';
+import { parseTimeout } from '../core/blocking.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { wrongSubcommandCall } from '../core/errors.ts';
@@ -27,14 +25,6 @@ function pause({ args, reply, server }: CommandContext<ClientsPort>): void {
   if (typeof timeoutMs === 'string') return reply.error(timeoutMs);
   server.pauseClients(isOfWrites ? 'writes' : 'all', timeoutMs);
   reply.ok();
-}
-
-/** @returns milliseconds, or an error. */
-export function parseTimeout(argument: Buffer, logVersion = Number.POSITIVE_INFINITY): number | string {
-  const timeoutMs = parseInteger(argument);
-  if (timeoutMs === undefined) return 'ERR timeout is not an integer or out of range';
-  if (timeoutMs >= MAX_TIMEOUT_MS && logVersion >= SINCE.redis72) return TIMEOUT_OUT_OF_RANGE;
-  return timeoutMs < 0 ? 'ERR timeout is negative' : timeoutMs;
 }
 
 export const UNPAUSE: ConnectionCommand<ClientsPort> = {

@@ -1,6 +1,7 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseDouble } from '../../protocol/redis/parse-double.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { textOf } from './arguments.ts';
 
@@ -73,4 +74,12 @@ export function timeoutMsOf(seconds: Buffer, logVersion = Number.POSITIVE_INFINI
 /** Applies `timeoutMsOf` to the last argument. */
 export function lastTimeoutMsOf(args: readonly Buffer[], logVersion?: number): number {
   return timeoutMsOf(args.at(-1)!, logVersion);
+}
+
+/** Parses a timeout that is given in whole milliseconds. @returns those, or an error. */
+export function parseTimeout(argument: Buffer, logVersion = Number.POSITIVE_INFINITY): number | string {
+  const timeoutMs = parseInteger(argument);
+  if (timeoutMs === undefined) return 'ERR timeout is not an integer or out of range';
+  if (timeoutMs >= MAX_TIMEOUT_MS && logVersion >= SINCE.redis72) return TIMEOUT_OUT_OF_RANGE;
+  return timeoutMs < 0 ? 'ERR timeout is negative' : timeoutMs;
 }

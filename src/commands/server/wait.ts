@@ -1,8 +1,8 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
-import { parseTimeout } from '../connection/client-pause.ts';
 import { replyWithSum } from '../connection/cluster-wide-replies.ts';
+import { parseTimeout } from '../core/blocking.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import type { AnyContext } from '../core/context.ts';
 import { NOT_AN_INTEGER } from '../core/errors.ts';

@@ -1,8 +1,8 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
-import { parseTimeout } from '../connection/client-pause.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
+import { parseTimeout } from '../core/blocking.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 
 /** The arguments of `XREAD` and `XREADGROUP`. */

@@ -13,7 +13,6 @@ import type { LogTime } from '../../types/dataset/execution-context.ts';
 import type { Request } from '../strong-request.ts';
 import { type Encoded, MessageType } from '../wire/message-type.ts';
 import { awaitedBy } from './blocked-clients/readiness.ts';
-import type { BlockedClient } from './blocked-clients/wait-queue.ts';
 import type { Generation } from './group/generation.ts';
 import { scriptStatus } from './long-scripts/script-status.ts';
 import { readDbIndex, writeDbIndex } from './placements.ts';
@@ -21,6 +20,16 @@ import { parseRecoveryMessage, type RecoveryMessage } from './recovery/recovery-
 import { type BatchOutcome, readRequests, writeRequests } from './requests/batch.ts';
 import { decodeMap, encodeMap, ROOT_SHARD, type ShardId, type ShardMap } from './shards/shard-map.ts';
 import { type CopyMessage, parseCopyMessage } from './snapshot/copy-messages.ts';
+
+/** A blocked client, as its node reports it to the leader. */
+export interface BlockedClient {
+  /** Unique within the process of the client's node. */
+  readonly id: number;
+  /** As in `Selection`. */
+  readonly dbIndex: number;
+  readonly ageMs: number;
+  readonly args: readonly Buffer[];
+}
 
 /**
  * The messages of one strong keyspace:

@@ -1,6 +1,9 @@
 import type { WorkingLimits } from '../../lib/working-memory.ts';
 import { FIRST_VERSION, type LogVersion } from '../../protocol/redis/log-version.ts';
 
+/** The tolerated difference between two clocks. It also covers the delay until a follower learns the leader's time. */
+export const TOLERANCE_MS = 50;
+
 /** A time on the log's clock. TTLs end by `ms`, which never goes back. Clients see the Unix time `ms + offsetMs`. */
 export interface LogTime {
   readonly ms: number;

@@ -4,6 +4,7 @@ import { slotOf } from '../../../protocol/redis/slots.ts';
 import { errorIn, errorReply, isErrorReply, isNullReply, stringsIn } from '../../../protocol/resp/encoded-reply.ts';
 import type { BlockedRequest, BlockingRequest } from '../../strong-request.ts';
 import { logVersionOf } from '../group/group-version.ts';
+import type { BlockedClient } from '../messages.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import { type QueueContext, submitAlone } from '../requests/request-queue.ts';
 import { refusalsOf } from '../shards/request-scope.ts';
@@ -12,7 +13,6 @@ import { Deliveries, type Pop } from './deliveries.ts';
 import { awaitedBy, HAS_ELEMENTS, RESOLVE } from './readiness.ts';
 import { hasElements } from './undo-parts.ts';
 import { UNDOABLE_POP } from './undoable-pops.ts';
-import type { BlockedClient } from './wait-queue.ts';
 import { RESEND_MS, type WaitReports } from './wait-reports.ts';
 
 /**

@@ -4,17 +4,8 @@ import { assert } from '../../../lib/assert.ts';
 import type { Clock } from '../../../lib/ports/clock.ts';
 import type { ChangeListener } from '../../../types/dataset/changes.ts';
 import type { DatasetKeys } from '../../../types/dataset/dataset-keys.ts';
+import type { BlockedClient } from '../messages.ts';
 import { awaitedBy } from './readiness.ts';
-
-/** A blocked client, as its node reports it to the leader. */
-export interface BlockedClient {
-  /** Unique within the process of the client's node. */
-  readonly id: number;
-  /** As in `Selection`. */
-  readonly dbIndex: number;
-  readonly ageMs: number;
-  readonly args: readonly Buffer[];
-}
 
 export interface WaitQueuePorts {
   readonly clock: Pick<Clock, 'monotonicMs'>;

@@ -1,7 +1,6 @@
 import type { NodeName } from '../../../lib/ports/outbox.ts';
-import type { StrongMessage } from '../messages.ts';
+import type { BlockedClient, StrongMessage } from '../messages.ts';
 import type { ShardContext } from '../requests/shard-context.ts';
-import type { BlockedClient } from './wait-queue.ts';
 
 /** How often all blocked clients are resent to the leader, in case a message was lost. */
 export const RESEND_MS = 1_000;

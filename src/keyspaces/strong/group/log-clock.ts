@@ -1,8 +1,6 @@
 import type { MajorityClock } from '../../../cluster/clocks/majority-clock.ts';
 import type { LogTime } from '../../../types/dataset/execution-context.ts';
-
-/** The tolerated difference between two clocks. It also covers the delay until a follower learns the leader's time. */
-export const TOLERANCE_MS = 50;
+import { TOLERANCE_MS } from '../../../types/dataset/execution-context.ts';
 
 /** An idle leader logs a step of the wall clock above this size. With the tolerance, jitter causes no entry. */
 const MIN_LOGGED_STEP_MS = 2 * TOLERANCE_MS;

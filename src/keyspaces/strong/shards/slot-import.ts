@@ -8,7 +8,7 @@ import { NEVER } from '../../../storage/records/record.ts';
 import { type EachElement, elementWriter } from '../../../types/collections/elements.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
-import { TOLERANCE_MS } from '../group/log-clock.ts';
+import { TOLERANCE_MS } from '../../../types/dataset/execution-context.ts';
 import type { ShardCommandContext } from './shard-command-context.ts';
 import { parseRanges } from './shard-commands.ts';
 import { includesSlot, type SlotRange } from './shard-map.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { TOLERANCE_MS } from '../../../../src/keyspaces/strong/group/log-clock.ts';
+import { TOLERANCE_MS } from '../../../../src/types/dataset/execution-context.ts';
 import { DEFAULT_LOG_LIMITS } from '../../../../src/keyspaces/strong/group/log-limits.ts';
 import { StrongEngine } from '../../../../src/keyspaces/strong/strong-engine.ts';
 import { type EngineFactory, makeEngines } from '../../../../src/node/make-engines.ts';
