@@ -5,12 +5,14 @@
  *
  *     node bench/limit-server.ts ID CLIENT_PORT BUS_PORT DIRECTORY
  */
+
+import { once } from 'node:events';
 import { fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { receiveChunks, withSharedReadBuffer } from '../src/io/shared-read-buffer.ts';
-import { writeEagerly } from '../src/io/write-parts.ts';
+import { EagerWriter } from '../src/io/write-parts.ts';
 import { argumentsOf, endOfCompleteCommand, NOT_COMPLETE } from '../src/protocol/resp/complete-command.ts';
 
 const [id, clientPort, busPort, directory] = process.argv.slice(2) as [string, string, string, string];
@@ -63,13 +65,16 @@ function receiveFrames(socket: Socket, endOf: typeof endOfCommand, receive: (fra
   socket.on('error', () => socket.destroy());
 }
 
-function follow(): void {
-  const leader = connect(Number(busPort), '127.0.0.1', () => process.stdout.write('listening\n'));
+async function follow(): Promise<void> {
+  const leader = connect(Number(busPort), '127.0.0.1');
+  await once(leader, 'connect');
+  process.stdout.write('listening\n');
+  const writer = new EagerWriter(leader);
   let uncommitted: Buffer | undefined;
   receiveFrames(leader, endOfRecord, record => {
     if (crc32(record.subarray(HEADER_BYTES)) !== record.readUInt32LE(4)) throw new Error('A record is damaged');
     persist(record);
-    writeEagerly(leader, ACKNOWLEDGEMENT);
+    writer.write(ACKNOWLEDGEMENT);
     // The leader sends a record only after the last one is committed.
     if (uncommitted !== undefined) apply(uncommitted);
     uncommitted = record;
@@ -77,17 +82,17 @@ function follow(): void {
 }
 
 class Leader {
-  readonly #followers: Socket[] = [];
+  readonly #followers: EagerWriter[] = [];
   #commands: Buffer[] = [];
-  #clients: Socket[] = [];
-  #inFlight: { readonly record: Buffer; readonly clients: readonly Socket[] } | undefined;
+  #clients: EagerWriter[] = [];
+  #inFlight: { readonly record: Buffer; readonly clients: readonly EagerWriter[] } | undefined;
   #lastIndex = 0;
   #expected = 0;
   #isGathering = false;
 
   addFollower(socket: Socket): void {
     let matchIndex = 0;
-    this.#followers.push(socket.setNoDelay(true));
+    this.#followers.push(new EagerWriter(socket.setNoDelay(true)));
     receiveChunks(socket, acknowledgements => {
       matchIndex += acknowledgements.length;
       if (matchIndex === this.#lastIndex) this.#commit();
@@ -95,9 +100,10 @@ class Leader {
   }
 
   addClient(socket: Socket): void {
+    const client = new EagerWriter(socket);
     receiveFrames(socket, endOfCommand, command => {
       this.#commands.push(command);
-      this.#clients.push(socket);
+      this.#clients.push(client);
       this.#gather();
     });
   }
@@ -122,7 +128,7 @@ class Leader {
     this.#commands = [];
     this.#clients = [];
     this.#lastIndex++;
-    for (const follower of this.#followers) writeEagerly(follower, [record]);
+    for (const follower of this.#followers) follower.write([record]);
     persist(record);
   }
 
@@ -131,7 +137,7 @@ class Leader {
     const { record, clients } = this.#inFlight;
     this.#inFlight = undefined;
     apply(record);
-    for (const client of clients) writeEagerly(client, OK);
+    for (const client of clients) client.write(OK);
     this.#expected = clients.length + this.#commands.length;
     this.#gather();
   }
@@ -146,4 +152,4 @@ function lead(): void {
 }
 
 if (id === '0') lead();
-else follow();
+else await follow();

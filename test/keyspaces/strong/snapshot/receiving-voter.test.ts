@@ -1,9 +1,9 @@
 import { describe, expect, it, vi } from 'vitest';
-import { TOLERANCE_MS } from '../../../../src/types/dataset/execution-context.ts';
 import { DEFAULT_LOG_LIMITS } from '../../../../src/keyspaces/strong/group/log-limits.ts';
 import { StrongEngine } from '../../../../src/keyspaces/strong/strong-engine.ts';
 import { type EngineFactory, makeEngines } from '../../../../src/node/make-engines.ts';
 import { IncomingSnapshot } from '../../../../src/raft/snapshot-transfer.ts';
+import { TOLERANCE_MS } from '../../../../src/types/dataset/execution-context.ts';
 import { linkAll, Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
 import { EVENTUAL } from '../../leaderless/test-network.ts';
