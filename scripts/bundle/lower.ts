@@ -1,6 +1,7 @@
 import { RolldownMagicString } from 'rolldown';
 import { parseAst } from 'rolldown/parseAst';
 import { Visitor } from 'rolldown/utils';
+import { lowerFieldDeclarations } from './field-declarations.ts';
 import { moveIntoFunction } from './function-scope.ts';
 import { lowerPrivateMembers } from './private-members.ts';
 import { lowerTuples } from './tuples.ts';
@@ -11,7 +12,11 @@ export function lower(chunks: readonly string[]): string[] {
   return chunks.map(code => {
     const program = parseAst(code);
     const output = new RolldownMagicString(code);
-    new Visitor({ ...lowerPrivateMembers(output, () => classCount++), ...lowerTuples(output) }).visit(program);
+    new Visitor({
+      ...lowerPrivateMembers(output, () => classCount++),
+      ...lowerFieldDeclarations(output),
+      ...lowerTuples(output),
+    }).visit(program);
     moveIntoFunction(output, program);
     return output.toString();
   });

@@ -123,6 +123,33 @@ describe('Private members become properties', () => {
   });
 });
 
+describe('The declaration of a field', () => {
+  it('is removed if the constructor assigns the field, even after it was read', async () => {
+    const code = `class A { a; #b; early = this.#b; constructor() { this.#b = 2; this.a = this.#b + 1; } }
+      const result = { ...new A() }.a + String(new A().early ?? 'none');`;
+    const lowered = lower([`${code} export { result };`]);
+    expect(await resultOf(lowered)).toBe('3none');
+    expect(lowered[0]).not.toMatch(/ (a|b\$0);/);
+  });
+
+  it.for<Case>([
+    ['has a value', ['class A { a = 1; constructor() { this.a = this.a + 1; } } const result = new A().a;'], 2],
+    ['is static', ["class A { static a; constructor() { this.a = 1; } } const result = 'a' in A;"], true],
+    [
+      'is assigned only under a condition',
+      ["class A { a; constructor(n) { if (n) this.a = n; } } const result = 'a' in new A();"],
+      true,
+    ],
+    [
+      'shares its name with a private field',
+      ["class A { a; #a; constructor() { this.#a = 1; } } const result = 'a' in new A();"],
+      true,
+    ],
+  ])('is kept if it %s', async each => {
+    await expectSameResult(each);
+  });
+});
+
 describe('A declaration that destructures an array literal', () => {
   it.for<Case>([
     ['in order', ['let n = 0; const [a, b] = [++n, ++n], c = ++n; const result = { a, b, c };'], { a: 1, b: 2, c: 3 }],
