@@ -257,13 +257,14 @@ export class Group extends RaftMember<BatchResult> {
     for (const request of requests) if (!fitsVersion(version, request)) return done(NOT_APPLIED);
     const query = census ? undefined : censusQueryOf(requests, this.keys);
     if (query !== undefined) return this.#proposeAfterCensus(requests, query, done);
+    // A large request is alone in its batch.
+    const isLarge = requests.length === 1 && bytesOf(requests[0]!) > COPIED_PER_SLICE;
     // Only a member that applies the entry from these objects knows the parts of a shared run.
     if (done.requests !== undefined) requests = done.requests = shareRuns(requests);
     // The leader overwrites this header in `stampEntry`.
     const time = { ms: this.#ports.clock.wallMs(), offsetMs: 0 };
     const batch = { version, time, limitBytes: 0, requests, census };
-    // A large request is alone in its batch.
-    if (requests.length === 1 && bytesOf(requests[0]!) > COPIED_PER_SLICE) this.#proposeLarge(batch, done);
+    if (isLarge) this.#proposeLarge(batch, done);
     else this.proposeBytes(encodeBatch(batch), done);
   }
 

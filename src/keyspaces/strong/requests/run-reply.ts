@@ -18,8 +18,9 @@ export class ReplyEnds {
   #parts: readonly Request[] = [];
   /** The first of them whose reply has not ended. */
   #current = 0;
-  /** The replies so far to its commands, if it is a run. */
-  #lengths: number[] = [];
+  /** The first `#replied` are the lengths of the replies so far to its commands, if it is a run. */
+  readonly #lengths: number[] = [];
+  #replied = 0;
   #hasErrors = false;
 
   constructor(reply: ReplyWriter) {
@@ -36,7 +37,8 @@ export class ReplyEnds {
     const count = this.#parts[this.#current]!.commands.length;
     if (count > 1) {
       this.#hasErrors ||= this.#reply.isErrorAt(start);
-      if (this.#lengths.push(this.#reply.byteLength - start) < count) return;
+      this.#lengths[this.#replied++] = this.#reply.byteLength - start;
+      if (this.#replied < count) return;
       this.#endRun(this.#hasErrors);
     }
     this.#endPart();
@@ -44,7 +46,7 @@ export class ReplyEnds {
 
   /** @param refusal the reply to each part, if none has run. */
   endRequest(refusal?: Buffer): void {
-    if (this.#lengths.length > 0) this.#endRun(true);
+    if (this.#replied > 0) this.#endRun(true);
     while (this.#current < this.#parts.length) {
       if (refusal !== undefined) this.#reply.raw(refusal);
       this.#endPart();
@@ -52,8 +54,8 @@ export class ReplyEnds {
   }
 
   #endRun(needsIndex: boolean): void {
-    if (needsIndex) writeIndex(this.#reply, this.#lengths);
-    this.#lengths = [];
+    if (needsIndex) writeIndex(this.#reply, this.#lengths.slice(0, this.#replied));
+    this.#replied = 0;
     this.#hasErrors = false;
   }
 
