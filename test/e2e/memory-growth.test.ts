@@ -126,7 +126,7 @@ describe('Ten times the data needs no more heap', { ...SLOW, timeout: 1_800_000 
 
   it('unless a planted bug keeps the Buffer of each value', async () => {
     const leak =
-      'const{set}=Map.prototype,kept=[];Map.prototype.set=function(k,v){if(Buffer.isBuffer(v))kept.push(v);return(set.call(this,k,v))}';
+      'const{set}=Buffer.prototype,kept=[];Buffer.prototype.set=function(v,at){if(v.length>16384)kept.push(v);set.call(this,v,at)}';
     const node = await new ProbedNode(
       await freePortRange(1),
       ['start'],
