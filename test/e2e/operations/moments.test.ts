@@ -23,6 +23,8 @@ const MOMENTS_PER_STEP = isLong ? 10 : 2;
 /** Beyond what an archive waits for its clock to catch up. */
 const CLOCK_STEP_MS = 6_000;
 const CLOCK_REASON = /did not know the time|showed this time more than once/;
+/** The steps whose moments may be refused for that reason. */
+const UNCERTAIN_STEPS: readonly string[] = ['stepClocks', 'cutPower'];
 
 it.for(seedRange(10, 1))('every moment has the acknowledged history: seed %i', { timeout: 1_800_000 }, async seed => {
   const archive = temporaryDir();
@@ -69,14 +71,17 @@ it.for(seedRange(10, 1))('every moment has the acknowledged history: seed %i', {
   };
   for (const [name, step] of shuffled(site.random, Object.entries(ARCHIVE_STEPS)))
     await perform(name, () => step(site).then(() => site.untilHealthy()));
+  const outlastClockStep = (endMs = Date.now() + CLOCK_STEP_MS): Promise<void> =>
+    until('the clocks show a new time', () => Date.now() > endMs);
+  // Otherwise a step back would show the last of those moments again.
+  await outlastClockStep();
   await perform('stepClocks', async () => {
     for (const sign of shuffled(site.random, [1, -1]))
       for (const ms of [sign * CLOCK_STEP_MS, -sign * CLOCK_STEP_MS]) {
         for (const machine of site.members) machine.stepClock(ms);
         await untilRounds(10);
       }
-    const settledMs = Date.now() + CLOCK_STEP_MS;
-    await until('the clocks show a new time', () => Date.now() > settledMs);
+    await outlastClockStep();
   });
   await perform('cutPower', async () => {
     await site.stop(site.members, 'SIGKILL');
@@ -114,8 +119,8 @@ it.for(seedRange(10, 1))('every moment has the acknowledged history: seed %i', {
   const target = await site.addMachine();
   target.start([]);
   const restored: number[] = [];
-  for (const [name, ms] of moments) if (await check(target, name, ms, CLOCK_REASON, archive)) restored.push(ms);
-  expect(restored.length, 'restored moments').toBeGreaterThan(0);
+  for (const [name, ms] of moments)
+    if (await check(target, name, ms, UNCERTAIN_STEPS.includes(name) ? CLOCK_REASON : /^$/, archive)) restored.push(ms);
 
   const copy = join(temporaryDir(), 'copy');
   cpSync(archive, copy, { recursive: true });
