@@ -4,11 +4,10 @@ import { HEAVY, SLOW } from '../support/long.ts';
 import { type FaultName, faultsFor } from './faults.ts';
 import { CLOCK_STEPPED, describeLayout, layoutOf, runRound } from './round.ts';
 
-/**
- * The layouts with disks, each with different faults. They have all workloads and checks of those in memory, and also a
- * backup and a restart. `npm run test:black-box` has every layout and fault.
- */
+/** One round for each layout, each with different faults. Steps on one node are cheaper. */
 const ROUNDS: readonly { readonly seed: number; readonly steps: number; readonly faults: readonly FaultName[] }[] = [
+  { seed: 4, steps: 8, faults: ['freeze'] },
+  { seed: 5, steps: 1, faults: ['maxmemory', 'wipe', 'idle-failover'] },
   { seed: 6, steps: 2, faults: ['crash'] },
   { seed: 11, steps: 1, faults: ['full-disk', 'partition'] },
 ];
