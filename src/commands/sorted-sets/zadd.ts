@@ -1,3 +1,4 @@
+import { keepShape } from '../../lib/keep-shape.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { SortedSet } from '../../types/collections/interfaces.ts';
 import { keywordIn } from '../core/arguments.ts';
@@ -128,3 +129,5 @@ function increment(context: DatasetContext, options: ScoreUpdate, member: Buffer
   }
   writeScore(context, score);
 }
+
+keepShape(new ScoreUpdate([], OPTIONS, 2));

@@ -1,5 +1,6 @@
 import { assert } from '../../lib/assert.ts';
 import { rangeOf } from '../../lib/byte-range.ts';
+import { keepShape } from '../../lib/keep-shape.ts';
 import { DirectReply } from '../direct/direct-handler.ts';
 import type { Callee, CallResult, ScriptHost, StepCounter } from '../scripts/script-host.ts';
 import { fallBack } from './meter.ts';
@@ -93,3 +94,5 @@ export class CallJournal implements ScriptHost {
     this.#host.log(isWarning, text);
   }
 }
+
+keepShape(new CallJournal({} as ScriptHost, Number.POSITIVE_INFINITY));

@@ -1,5 +1,6 @@
 import type { CommandKeys } from '../../commands/execution/command-keys.ts';
 import { REPLY_COPIES } from '../../lib/copy-factors.ts';
+import { keepShape } from '../../lib/keep-shape.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { decimalLength } from '../../protocol/resp/decimal.ts';
@@ -105,3 +106,5 @@ function write(value: DirectValue): void {
     for (const element of value) write(element);
   }
 }
+
+keepShape(new DirectReply(null));

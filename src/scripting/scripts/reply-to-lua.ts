@@ -1,4 +1,6 @@
-import type { ByteRange } from '../../lib/byte-range.ts';
+import { type ByteRange, rangeOf } from '../../lib/byte-range.ts';
+import { keepShape } from '../../lib/keep-shape.ts';
+import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { COLON, CR, DOLLAR, MINUS, PLUS, STAR, ZERO } from '../../protocol/resp/ascii.ts';
 import type { LuaStack } from '../lua/lua-stack.ts';
 import { latin1Of } from '../lua/stack-reader.ts';
@@ -136,3 +138,5 @@ function pushFields(lua: LuaStack, fields: Readonly<Record<string, string>>): vo
 function doubleOf(text: string): number {
   return text.endsWith('inf') ? Number(`${text.slice(0, -3)}Infinity`) : Number(text);
 }
+
+keepShape(new ReplyReader(rangeOf(NO_BYTES)));

@@ -1,5 +1,6 @@
 import { assert } from '../../lib/assert.ts';
 import { areEqual, type ByteRange, rangeOf, viewOf } from '../../lib/byte-range.ts';
+import { keepShape } from '../../lib/keep-shape.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { NEVER } from '../../storage/records/record.ts';
@@ -316,3 +317,10 @@ export class Collections implements CollectionHost {
     return broken;
   }
 }
+
+const NO_HOST = {} as CollectionHost;
+keepShape(new OpenHash(NO_KEY, undefined, HASH_ENCODINGS, NO_HOST));
+keepShape(new OpenList(NO_KEY, undefined, LIST_ENCODINGS, NO_HOST));
+keepShape(new OpenMemberSet(NO_KEY, undefined, SET_ENCODINGS, NO_HOST));
+keepShape(new OpenSortedSet(NO_KEY, undefined, SORTED_SET_ENCODINGS, NO_HOST));
+keepShape(new OpenStream(NO_KEY, undefined, SORTED_MAP_ENCODINGS, NO_HOST));

@@ -41,7 +41,11 @@ export function lastOfMillisecond(id: StreamId): StreamId {
 }
 
 export function textOfId(id: StreamId): string {
-  return `${id >> SEQUENCE_BITS}-${id & MAX_NUMBER}`;
+  const words = halvesOf(id);
+  const milliseconds = numberIn(words, 0);
+  const sequence = numberIn(words, 8);
+  const isExact = Math.max(milliseconds, sequence) <= Number.MAX_SAFE_INTEGER;
+  return isExact ? `${milliseconds}-${sequence}` : `${millisecondsOf(id)}-${sequenceOf(id)}`;
 }
 
 /** V8 calls into its runtime to convert a bigint to a number or to text, but not to store it in a `DataView`. */

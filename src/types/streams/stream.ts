@@ -1,5 +1,8 @@
+import { keepShape } from '../../lib/keep-shape.ts';
+import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { DEFAULT_IDEMPOTENCY, type Idempotency } from '../../protocol/rdb/streams.ts';
 import type { SortedMap } from '../collections/interfaces.ts';
+import { PackedSortedMap } from '../collections/packed/packed-sorted-map.ts';
 import { UNLIMITED_MEMORY } from '../dataset/command-memory.ts';
 import { BYTES, type Codec, CompactList, type Sequence } from '../dataset/compact-list.ts';
 import { ConsumerGroup } from './consumer-group.ts';
@@ -239,3 +242,7 @@ export class Stream {
     this.#map.remove(position, count);
   }
 }
+
+const specimen = new Stream(new PackedSortedMap(undefined));
+specimen.createGroup(NO_BYTES, FIRST_ID, 0n);
+keepShape([specimen, specimen.group(NO_BYTES), new EntryParts(NO_BYTES)]);

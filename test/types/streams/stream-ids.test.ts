@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ReplyWriter } from '../../../src/protocol/resp/reply-writer.ts';
-import { writeId } from '../../../src/types/streams/stream-id.ts';
+import { textOfId, writeId } from '../../../src/types/streams/stream-id.ts';
 import { ENTRIES, idIn, keyWithId } from '../../../src/types/streams/stream-keys.ts';
 import { consumerBytes, consumerIn, stateBytes, stateIn } from '../../../src/types/streams/stream-values.ts';
 
@@ -33,6 +33,7 @@ it('a reply has both halves of an ID in decimal', async () => {
   const reply = new ReplyWriter();
   const property = fc.property(U64, U64, (milliseconds, sequence) => {
     const text = `${milliseconds}-${sequence}`;
+    expect(textOfId((milliseconds << 64n) | sequence)).toBe(text);
     writeId(reply, (milliseconds << 64n) | sequence);
     expect(reply.takeCopy().toString()).toBe(`$${text.length}\r\n${text}\r\n`);
   });

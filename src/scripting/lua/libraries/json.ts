@@ -1,3 +1,4 @@
+import { keepShape } from '../../../lib/keep-shape.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { Lua } from '../lua.ts';
 import type { LuaStack } from '../lua-stack.ts';
@@ -68,3 +69,7 @@ function checkText(lua: LuaStack): void {
   const type = lua.typeOf(1);
   if (type !== 'string' && type !== 'number') failArgument(lua, 1, 'decode', `string expected, got ${type}`);
 }
+
+const NO_STACK = {} as LuaStack;
+keepShape(new JsonEncoder(NO_STACK, { ...DEFAULT_SETTINGS }, () => false));
+keepShape(new JsonDecoder(NO_STACK, '', { ...DEFAULT_SETTINGS }, () => false));

@@ -1,4 +1,6 @@
 import { ByteWriter } from '../../../lib/byte-writer.ts';
+import { keepShape } from '../../../lib/keep-shape.ts';
+import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { LuaStack } from '../lua-stack.ts';
 import { toInt } from './c-integers.ts';
@@ -289,3 +291,5 @@ class PackReader {
     return this.#at - length;
   }
 }
+
+keepShape(new PackReader({} as LuaStack, NO_BYTES, 0, () => false));
