@@ -142,6 +142,7 @@ export class FieldWorkload implements ReportedWorkload, Checker {
     return {
       commands: [request.args.map(arg => Buffer.from(arg))],
       isUnbounded: request.command === 'flush',
+      mixesTypes: collections.some(({ isContested }) => isContested),
       ended: (outcome, reply) => {
         operation.outcome = outcome;
         operation.reply = Array.isArray(reply) && request.command === 'read' ? `${reply.length} words` : reply;
