@@ -34,7 +34,7 @@ export function packEntry(entry: Entry): Packed {
   return isLarge(entry) ? packBefore(withDataLast(entry), entry.data) : { head: packToView(entry) };
 }
 
-/** Raft sends a large command in a message of its own. */
+/** Only a large command that is alone in its message is not copied. Raft sends the largest ones so. */
 export function packMessage(message: Message): Packed {
   if (message.type === 'append' && message.entries.length === 1) {
     const [entry] = message.entries;
