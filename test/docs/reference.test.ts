@@ -66,6 +66,7 @@ describe('docs/using/errors.md', () => {
   /** Words that begin strings other than errors, such as a command's syntax. */
   const OTHER_WORDS = new Set([
     'BCAST',
+    'BOOTSTRAP',
     'BYRADIUS',
     'COPY',
     'EOF',
