@@ -8,7 +8,7 @@ import { isLong } from './test/support/long.ts';
 if (process.platform === 'win32') throw new Error('The tests do not run on Windows: use WSL 2');
 
 /** Folders whose tests have real processes, sockets or disks. They run only on Linux, whose `/proc` they read. */
-const REAL = 'test/{black-box,cli,e2e,io}/**/*.test.ts';
+const REAL = 'test/{black-box,cli,e2e,io,tools}/**/*.test.ts';
 
 /** The files of a project share the workers' processes, and what these have loaded and compiled. */
 const SHARING = { isolate: false, restoreMocks: true } as const;

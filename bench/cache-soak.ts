@@ -10,8 +10,8 @@
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isReady, listNodes } from '../src/io/redis-client/node-list.ts';
-import { type Reply, RespConnection } from '../src/io/redis-client/resp-client.ts';
+import { isReady, listNodes } from '../src/tools/redis-client/node-list.ts';
+import { type Reply, RespConnection } from '../src/tools/redis-client/resp-client.ts';
 import { freePorts } from '../test/support/free-ports.ts';
 import { temporaryDirectory } from '../test/support/temporary-directory.ts';
 import { command } from './harness/contestant.ts';

@@ -7,9 +7,9 @@
  * The traces are paced, because Redis's LRU clock counts whole seconds, and would be blind in a faster run.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RespConnection, sendRequests, throwOnError } from '../src/io/redis-client/resp-client.ts';
 import { randomFraction } from '../src/lib/random.ts';
 import { SeededRandom } from '../src/lib/seeded-random.ts';
+import { RespConnection, sendRequests, throwOnError } from '../src/tools/redis-client/resp-client.ts';
 import { type Contestant, command } from './harness/contestant.ts';
 import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';

@@ -7,8 +7,8 @@
 import { Packr } from 'msgpackr';
 import { Actors } from '../src/cluster/clocks/actors.ts';
 import { EMPTY_VECTOR } from '../src/cluster/clocks/vector-clock.ts';
-import { RecordCodec } from '../src/keyspaces/wire/record-codec.ts';
-import { ReplicaMessages } from '../src/keyspaces/wire/replica-messages.ts';
+import { ReplicaMessages } from '../src/dynamo/wire/replica-messages.ts';
+import { RecordCodec } from '../src/engine-host/wire/record-codec.ts';
 import { ByteReader } from '../src/lib/byte-reader.ts';
 
 const MESSAGES = 300_000;

@@ -5,8 +5,9 @@
  *     npm run bench -- collections
  *     npm run bench -- collections --only session --rounds 5 --against e26a385
  */
-import { sendRequests } from '../src/io/redis-client/resp-client.ts';
-import { MAX_FIELDS } from '../src/keyspaces/crdt/limits.ts';
+
+import { MAX_FIELDS } from '../src/records/crdt/limits.ts';
+import { sendRequests } from '../src/tools/redis-client/resp-client.ts';
 import { buildCheckout, buildCommit } from './compare/builds.ts';
 import { type Contestant, command } from './harness/contestant.ts';
 import { numberFlag, orRefuse, readFlags } from './harness/flags.ts';

@@ -3,8 +3,9 @@
  *
  *     npm run bench -- feeds
  */
-import { fieldOf, type Reply, sendRequests, throwOnError } from '../src/io/redis-client/resp-client.ts';
+
 import { sum } from '../src/lib/sum.ts';
+import { fieldOf, type Reply, sendRequests, throwOnError } from '../src/tools/redis-client/resp-client.ts';
 import type { Contestant } from './harness/contestant.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
 import { cpuSeconds } from './harness/proc.ts';

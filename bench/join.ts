@@ -5,7 +5,7 @@
  *     npm run bench -- join [--keys 1000000 --transfer-rate 16mb --load 2000] [--json FILE]
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { listNodes, type NodeEntry } from '../src/io/redis-client/node-list.ts';
+import { listNodes, type NodeEntry } from '../src/tools/redis-client/node-list.ts';
 import { Contestant, command } from './harness/contestant.ts';
 import { benchmarkKey, fill } from './harness/fill.ts';
 import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
@@ -20,7 +20,7 @@ import { startLoad } from './harness/start-load.ts';
 const DB = 1;
 const VALUE_BYTES = 64;
 /**
- * The fixed part of a record's size in `transfer_bytes` (`keyspaces/leaderless/keyspace/slot-pages.ts`), besides its
+ * The fixed part of a record's size in `transfer_bytes` (`dynamo/keyspace/slot-pages.ts`), besides its
  * key and value.
  */
 const RECORD_BYTES = 64;

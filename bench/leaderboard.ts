@@ -12,7 +12,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { firstErrorIn, type Reply, sendRequests } from '../src/io/redis-client/resp-client.ts';
+import { firstErrorIn, type Reply, sendRequests } from '../src/tools/redis-client/resp-client.ts';
 import { temporaryDirectory } from '../test/support/temporary-directory.ts';
 import { buildCheckout } from './compare/builds.ts';
 import { Contestant } from './harness/contestant.ts';

@@ -6,7 +6,7 @@
  *     npm run bench -- memory --of hashes      as many hashes of 5 short fields
  *     npm run bench -- memory --of zset        one sorted set with as many members; or hash, list, set, stream
  */
-import { sendRequests } from '../src/io/redis-client/resp-client.ts';
+import { sendRequests } from '../src/tools/redis-client/resp-client.ts';
 import type { Contestant } from './harness/contestant.ts';
 import { benchmarkKey, COLLECTIONS, fill } from './harness/fill.ts';
 import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts';

@@ -5,7 +5,7 @@
  */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { sendRequests } from '../src/io/redis-client/resp-client.ts';
+import { sendRequests } from '../src/tools/redis-client/resp-client.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
 import { cpuSeconds } from './harness/proc.ts';
 import { markdownTable } from './harness/report.ts';

@@ -7,9 +7,9 @@
  */
 
 import { Peer } from '../src/cluster/peers/peer.ts';
-import { UserRules } from '../src/commands/acl/user-rules.ts';
 import { createCommandTable } from '../src/commands/all-commands.ts';
-import { MessageType } from '../src/keyspaces/wire/message-type.ts';
+import { UserRules } from '../src/commands/permissions/user-rules.ts';
+import { MessageType } from '../src/engine-host/wire/message-type.ts';
 import { WorkingMemory } from '../src/lib/working-memory.ts';
 import { PubSub } from '../src/node/pubsub/pubsub.ts';
 import { Subscriber } from '../src/node/pubsub/subscriber.ts';

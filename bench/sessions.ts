@@ -7,7 +7,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isReady, listNodes } from '../src/io/redis-client/node-list.ts';
+import { isReady, listNodes } from '../src/tools/redis-client/node-list.ts';
 import { freePorts } from '../test/support/free-ports.ts';
 import { temporaryDirectory } from '../test/support/temporary-directory.ts';
 import { Contestant } from './harness/contestant.ts';

@@ -8,9 +8,9 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { sendRequests } from '../src/io/redis-client/resp-client.ts';
 import { sum } from '../src/lib/sum.ts';
 import { slotOf } from '../src/protocol/redis/slots.ts';
+import { sendRequests } from '../src/tools/redis-client/resp-client.ts';
 import { runClosedLoop } from './harness/closed-loop.ts';
 import { type Contestant, command } from './harness/contestant.ts';
 import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts';

@@ -6,7 +6,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isReady, listNodes } from '../src/io/redis-client/node-list.ts';
+import { isReady, listNodes } from '../src/tools/redis-client/node-list.ts';
 import { freePorts } from '../test/support/free-ports.ts';
 import { Contestant } from './harness/contestant.ts';
 import { fill } from './harness/fill.ts';

@@ -6,7 +6,7 @@
  *     npm run bench -- vector-restart --vectors 5000
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fieldOf, type Reply } from '../src/io/redis-client/resp-client.ts';
+import { fieldOf, type Reply } from '../src/tools/redis-client/resp-client.ts';
 import { command } from './harness/contestant.ts';
 import { numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';

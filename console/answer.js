@@ -1,6 +1,6 @@
 // The top of the page: whether the cluster is healthy, and what to do if not.
 
-/** @import { Diagnosis, Level, Problem, Step } from '../src/node/console/views.ts' */
+/** @import { Diagnosis, Level, Problem, Step } from '../src/node/reporting/views.ts' */
 import { byId, fill, h } from './dom.js';
 import { counted, span } from './format.js';
 import { commandBlock, icon } from './widgets.js';

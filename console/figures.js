@@ -1,6 +1,6 @@
 // Six headline figures that show which resource will run out first.
 
-/** @import { Overview } from '../src/node/console/views.ts' */
+/** @import { Overview } from '../src/node/reporting/views.ts' */
 /** @import { Measure } from './measures.js' */
 import { fill, h } from './dom.js';
 import { count, counted, ifKnown, latency, percent, rate } from './format.js';

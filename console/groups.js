@@ -1,6 +1,6 @@
 // The Raft groups. A leader's name alone is misleading, so each voter's state is shown too.
 
-/** @import { GroupView, Overview, VoterView } from '../src/node/console/views.ts' */
+/** @import { GroupView, Overview, VoterView } from '../src/node/reporting/views.ts' */
 import { fill, h } from './dom.js';
 import { count } from './format.js';
 import { bold, heading, second, state, table } from './widgets.js';

@@ -1,6 +1,6 @@
 // One key on all its replicas.
 
-/** @import { KeyView, Overview, ReplicaView } from '../src/node/console/views.ts' */
+/** @import { KeyView, Overview, ReplicaView } from '../src/node/reporting/views.ts' */
 /** @import { Answer } from './api.js' */
 import { ask } from './api.js';
 import { fieldOf, fill, h } from './dom.js';

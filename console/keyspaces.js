@@ -1,6 +1,6 @@
 // The keyspaces: how many more nodes each can lose, and its latency and load.
 
-/** @import { KeyspaceView, Margin, Overview } from '../src/node/console/views.ts' */
+/** @import { KeyspaceView, Margin, Overview } from '../src/node/reporting/views.ts' */
 import { fill, h } from './dom.js';
 import { bytes, count, counted, ifKnown, latency, percent, rate, span, UNKNOWN } from './format.js';
 import { bold, heading, second, state, table } from './widgets.js';

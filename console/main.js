@@ -1,6 +1,6 @@
 // Polls the overview and renders it, or the login form.
 
-/** @import { Overview } from '../src/node/console/views.ts' */
+/** @import { Overview } from '../src/node/reporting/views.ts' */
 /** @import { Answer } from './api.js' */
 import { showAnswer, showTab } from './answer.js';
 import { ask, hasLogin, useLogin } from './api.js';

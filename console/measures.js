@@ -1,6 +1,6 @@
 // Accessors for the measurements in the nodes' reports.
 
-/** @import { NodeView } from '../src/node/console/views.ts' */
+/** @import { NodeView } from '../src/node/reporting/views.ts' */
 /** @typedef {(node: NodeView) => number | undefined} Measure */
 
 /** @type {Measure} */

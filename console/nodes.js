@@ -1,6 +1,6 @@
 // The nodes, unhealthy ones first.
 
-/** @import { NodeView, Overview, Problem } from '../src/node/console/views.ts' */
+/** @import { NodeView, Overview, Problem } from '../src/node/reporting/views.ts' */
 /** @import { Measure } from './measures.js' */
 /** @import { Row } from './widgets.js' */
 import { fill, h } from './dom.js';

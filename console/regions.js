@@ -1,7 +1,7 @@
 // Replication from this node's region to the others. Hidden in a cluster with one region.
 
 /** @import { RemoteRegion } from '../src/lib/remote-regions.ts' */
-/** @import { Overview } from '../src/node/console/views.ts' */
+/** @import { Overview } from '../src/node/reporting/views.ts' */
 import { byId, fill } from './dom.js';
 import { bytes, count, counted, ifKnown, span } from './format.js';
 import { bold, heading, second, state, table } from './widgets.js';

@@ -1,6 +1,6 @@
 // The ring: each node's share, or the change in progress.
 
-/** @import { Overview, RingView } from '../src/node/console/views.ts' */
+/** @import { Overview, RingView } from '../src/node/reporting/views.ts' */
 import { fill, h } from './dom.js';
 import { count, counted, percent, span } from './format.js';
 import { ranked } from './measures.js';

@@ -1,6 +1,6 @@
 // The latest slow commands of all nodes.
 
-/** @import { Overview, SlowView } from '../src/node/console/views.ts' */
+/** @import { Overview, SlowView } from '../src/node/reporting/views.ts' */
 import { fill, h } from './dom.js';
 import { latency, span } from './format.js';
 import { heading, userText } from './widgets.js';

@@ -1,6 +1,6 @@
 // Components shared by several sections of the page.
 
-/** @import { Level, ShellCommand, EscapedBytes } from '../src/node/console/views.ts' */
+/** @import { Level, ShellCommand, EscapedBytes } from '../src/node/reporting/views.ts' */
 /** @import { Content } from './dom.js' */
 import { h } from './dom.js';
 

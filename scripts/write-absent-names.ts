@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { createCommandTable } from '../src/commands/all-commands.ts';
-import { CATEGORIES } from '../src/commands/server/command-details.ts';
+import { CATEGORIES } from '../src/commands/syntax/command-details.ts';
 import { EVENT_LETTERS } from '../src/protocol/redis/keyspace-event-flags.ts';
 import { hasRedis8, REDIS_8 } from '../test/commands/redis-8.ts';
 import { RedisProcess } from '../test/commands/redis-process.ts';

@@ -21,7 +21,7 @@ export function boundIn(complexity: string): string | undefined {
   return bounds?.find(bound => bound !== 'O(1)') ?? bounds?.[0];
 }
 
-/** The text of `src/commands/server/redis-facts.json`: a line for each command that both Coterie and Redis have. */
+/** The text of `src/commands/syntax/redis-facts.json`: a line for each command that both Coterie and Redis have. */
 export async function redisFacts(redis: RedisProcess): Promise<string> {
   const ask = async (...words: string[]): Promise<string[]> =>
     elements(await redis.run(words.map(word => Buffer.from(word))));
@@ -45,7 +45,7 @@ if (import.meta.main) {
   requireRedis72();
   const redis = await RedisProcess.start();
   try {
-    writeFileSync(new URL('../src/commands/server/redis-facts.json', import.meta.url), await redisFacts(redis));
+    writeFileSync(new URL('../src/commands/syntax/redis-facts.json', import.meta.url), await redisFacts(redis));
   } finally {
     await redis.stop();
   }

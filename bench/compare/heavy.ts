@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RespConnection, throwOnError } from '../../src/io/redis-client/resp-client.ts';
+import { RespConnection, throwOnError } from '../../src/tools/redis-client/resp-client.ts';
 import { login } from '../harness/contestant.ts';
 import { benchmarkKey } from '../harness/fill.ts';
 import { grouped, markdownTable } from '../harness/report.ts';

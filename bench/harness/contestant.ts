@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Reply, sendRequests } from '../../src/io/redis-client/resp-client.ts';
+import { type Reply, sendRequests } from '../../src/tools/redis-client/resp-client.ts';
 import { cpuSeconds } from './proc.ts';
 import type { ServerProcess } from './server-process.ts';
 

@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import RedisParser from 'redis-parser';
-import { sendRequests } from '../../src/io/redis-client/resp-client.ts';
 import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
+import { sendRequests } from '../../src/tools/redis-client/resp-client.ts';
 import { login } from './contestant.ts';
 
 export interface Filling {

@@ -1,6 +1,6 @@
 /** The shapes of data with which the size benchmark and the test of memory growth fill a node. */
 import { randomBytes } from 'node:crypto';
-import { type Request, RespConnection, throwOnError } from '../../src/io/redis-client/resp-client.ts';
+import { type Request, RespConnection, throwOnError } from '../../src/tools/redis-client/resp-client.ts';
 
 export interface Shape {
   /** Roughly the memory of one item. */

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../src/io/process/process-tuning.ts';
-import { isReady, listNodes } from '../../src/io/redis-client/node-list.ts';
+import { isReady, listNodes } from '../../src/tools/redis-client/node-list.ts';
 import { freePorts } from '../../test/support/free-ports.ts';
 import { temporaryDirectory } from '../../test/support/temporary-directory.ts';
 import { Contestant, command } from './contestant.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RespConnection, throwOnError } from '../../src/io/redis-client/resp-client.ts';
+import { RespConnection, throwOnError } from '../../src/tools/redis-client/resp-client.ts';
 
 const INTERVAL_MS = 50;
 const TIMEOUT_MS = 600_000;

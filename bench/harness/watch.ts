@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { listNodes } from '../../src/io/redis-client/node-list.ts';
+import { listNodes } from '../../src/tools/redis-client/node-list.ts';
 import type { Contestant } from './contestant.ts';
 import type { LoadResult } from './load-plan.ts';
 import { Noise } from './noise.ts';

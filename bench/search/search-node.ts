@@ -5,7 +5,7 @@ import {
   type Request,
   RespConnection,
   throwOnError,
-} from '../../src/io/redis-client/resp-client.ts';
+} from '../../src/tools/redis-client/resp-client.ts';
 import { threadSeconds } from '../harness/proc.ts';
 import { grouped } from '../harness/report.ts';
 import type { ServerProcess } from '../harness/server-process.ts';

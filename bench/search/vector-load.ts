@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Reply, type Request, sendRequests, throwOnError } from '../../src/io/redis-client/resp-client.ts';
 import { randomBelow, randomFraction } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
+import { type Reply, type Request, sendRequests, throwOnError } from '../../src/tools/redis-client/resp-client.ts';
 import { median } from '../harness/statistics.ts';
 import { times } from './search-node.ts';
 

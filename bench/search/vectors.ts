@@ -1,6 +1,6 @@
 /** Nearest-neighbor queries through the socket, against libraries in process. */
 import { readFileSync } from 'node:fs';
-import type { Request } from '../../src/io/redis-client/resp-client.ts';
+import type { Request } from '../../src/tools/redis-client/resp-client.ts';
 import { grouped } from '../harness/report.ts';
 import { type Answers, DIMENSIONS, MAX_VECTORS, prepareEmbeddings, QUERIES, startPeers } from './python.ts';
 import { compare, SearchNode, type Timing, times } from './search-node.ts';

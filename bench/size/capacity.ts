@@ -1,6 +1,6 @@
 /** Memory and pauses while a server is filled, while a part of its keys expires, and while the rest is flushed. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { baseBytesOf, DATA_FACTOR } from '../../src/node/memory-plan.ts';
+import { baseBytesOf, DATA_FACTOR } from '../../src/node/options/memory-plan.ts';
 import { command } from '../harness/contestant.ts';
 import { type PauseReport, probe } from '../harness/probe-report.ts';
 import { cpuSeconds, memoryOf, residentAtRest } from '../harness/proc.ts';

@@ -6,8 +6,8 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isReady, listNodes } from '../../src/io/redis-client/node-list.ts';
-import { type Reply, type Request, sendRequests, throwOnError } from '../../src/io/redis-client/resp-client.ts';
+import { isReady, listNodes } from '../../src/tools/redis-client/node-list.ts';
+import { type Reply, type Request, sendRequests, throwOnError } from '../../src/tools/redis-client/resp-client.ts';
 import { command } from '../harness/contestant.ts';
 import { benchmarkKey, digitsOf, fill } from '../harness/fill.ts';
 import { type PauseReport, probe } from '../harness/probe-report.ts';

@@ -3,8 +3,8 @@
 import { randomBytes } from 'node:crypto';
 import { mkdir, rm } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Reply, type Request, sendRequests, throwOnError } from '../../src/io/redis-client/resp-client.ts';
 import { SLOT_COUNT, slotOf } from '../../src/protocol/redis/slots.ts';
+import { type Reply, type Request, sendRequests, throwOnError } from '../../src/tools/redis-client/resp-client.ts';
 import { memoryOf } from '../harness/proc.ts';
 import { markdownTable, mib } from '../harness/report.ts';
 import { NODES, ServerCluster } from './server-cluster.ts';

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { fieldOf, type Reply } from '../../src/io/redis-client/resp-client.ts';
+import { fieldOf, type Reply } from '../../src/tools/redis-client/resp-client.ts';
 import { freePorts } from '../../test/support/free-ports.ts';
 import { temporaryDirectory } from '../../test/support/temporary-directory.ts';
 import { command } from '../harness/contestant.ts';

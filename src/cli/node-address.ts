@@ -3,7 +3,7 @@ import { isLoopback, parseHost, parsePort } from '../config/address.ts';
 import { readEnvironment } from '../config/environment.ts';
 import { Failure } from '../io/process/failure.ts';
 import type { Shell } from '../io/process/shell.ts';
-import type { Endpoint } from '../io/redis-client/endpoint.ts';
+import type { Endpoint } from '../tools/redis-client/endpoint.ts';
 import { addTlsOptions, anyTlsOption, readTlsOptions, type TlsOptions } from './tls-options.ts';
 
 /** The options of subcommands that connect to a running node. They follow redis-cli, so `-h` is the host, not help. */

@@ -1,7 +1,7 @@
 // The IPC messages between `coterie cluster` and its children. They do not use the client port, because an aclfile may
 // leave the parent without a user to log in as.
 
-import type { ServerNode } from '../commands/server-interfaces/cluster.ts';
+import type { ServerNode } from '../commands/ports/cluster.ts';
 import type { BusAddress } from '../lib/ports/outbox.ts';
 
 /** The parent's only message. The child responds with `readyNodes`. */

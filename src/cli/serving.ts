@@ -1,7 +1,7 @@
-import { authRequests, type Endpoint, STANDALONE } from '../io/redis-client/endpoint.ts';
-import { keyspacesIn, type ListedKeyspace } from '../io/redis-client/keyspace-list.ts';
-import { RespConnection } from '../io/redis-client/resp-client.ts';
 import { type ProbedKeyspace, whyNoKeyspaceResponds } from '../io/startup/readiness-rule.ts';
+import { authRequests, type Endpoint, STANDALONE } from '../tools/redis-client/endpoint.ts';
+import { keyspacesIn, type ListedKeyspace } from '../tools/redis-client/keyspace-list.ts';
+import { RespConnection } from '../tools/redis-client/resp-client.ts';
 
 /** Enough keys to notice, 99 times in 100, that 2 % of the slots are unavailable. */
 const SAMPLE = Array.from({ length: 256 }, (_, i) => `coterie-probe-${i}`);

@@ -1,4 +1,4 @@
-import { UserRules } from '../commands/acl/user-rules.ts';
+import { UserRules } from '../commands/permissions/user-rules.ts';
 import type { Node } from '../node/node.ts';
 import type { Session } from '../node/sessions/session.ts';
 

@@ -4,7 +4,7 @@
  *
  *     `PREFIX` · length of the client's key u16 · the client's key · the field's name
  *
- * `keyspaces/crdt/field-names.ts` defines the format of a name. The empty name is that of the *field map*, which holds
+ * `records/crdt/field-names.ts` defines the format of a name. The empty name is that of the *field map*, which holds
  * all fields of a small collection instead (`storage/field-maps.ts`).
  */
 

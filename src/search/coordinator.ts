@@ -1,4 +1,4 @@
-import { writeData } from '../commands/core/reply-map.ts';
+import { writeData } from '../commands/syntax/reply-map.ts';
 import { concatInSlices } from '../lib/concat-in-slices.ts';
 import type { Steps } from '../lib/steps.ts';
 import { totalLength } from '../lib/sum.ts';

@@ -1,4 +1,4 @@
-import type { KeyspacePolicy } from '../keyspaces/policy.ts';
+import type { KeyspacePolicy } from '../engine-host/policy.ts';
 import type { Node } from '../node/node.ts';
 
 export type CacheLimits = Pick<KeyspacePolicy, 'maxMemoryBytes' | 'evictionPolicy'>;

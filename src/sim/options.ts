@@ -1,4 +1,4 @@
-import type { KeyspacePolicy } from '../keyspaces/policy.ts';
+import type { KeyspacePolicy } from '../engine-host/policy.ts';
 import {
   DEFAULT_RATES,
   DISK_KINDS,

@@ -1,4 +1,4 @@
-import type { ConvergenceResult } from '../keyspaces/database.ts';
+import type { ConvergenceResult } from '../engine/database.ts';
 import { randomElement, randomFraction } from '../lib/random.ts';
 import { SeededRandom } from '../lib/seeded-random.ts';
 import { AvailabilityCheck, type Condition, type Covers } from './checkers/availability.ts';

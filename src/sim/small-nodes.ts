@@ -1,4 +1,4 @@
-import type { ProcessLimits } from '../node/memory-plan.ts';
+import type { ProcessLimits } from '../node/options/memory-plan.ts';
 
 const MIB = 2 ** 20;
 

@@ -1,6 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { isReady } from '../../src/io/redis-client/node-list.ts';
+import { isReady } from '../../src/tools/redis-client/node-list.ts';
 import { elements, textOf } from '../compatibility/replies.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { SmallFileSystem } from '../support/small-file-system.ts';

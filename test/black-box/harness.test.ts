@@ -1,7 +1,7 @@
 import { cpSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, inject, it } from 'vitest';
-import { MAX_FIELDS } from '../../src/keyspaces/crdt/limits.ts';
+import { MAX_FIELDS } from '../../src/records/crdt/limits.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { CommandGenerator } from './commands/command-generator.ts';
 import { commandOf, dataCommands, SERVER_COMMANDS } from './commands/command-table.ts';

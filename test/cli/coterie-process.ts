@@ -25,7 +25,7 @@ export class CoterieProcess extends Subprocess {
   }
 }
 
-/** What a transfer prints every ten seconds (`io/transfer/progress.ts`). */
+/** What a transfer prints every ten seconds (`tools/progress.ts`). */
 const PROGRESS_LINES = [
   /^coterie: \d+ (keys|MB)\n$/,
   /^coterie: \d+( of \d+)? MB, \d+ keys\n$/,

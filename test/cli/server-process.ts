@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { onTestFinished } from 'vitest';
-import { type Reply, sendRequests } from '../../src/io/redis-client/resp-client.ts';
 import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
+import { type Reply, sendRequests } from '../../src/tools/redis-client/resp-client.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { DEADLINE_MS } from '../support/until.ts';
 import { CoterieProcess } from './coterie-process.ts';

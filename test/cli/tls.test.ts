@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { startNode } from '../../src/index.ts';
-import { type Request, sendRequests } from '../../src/io/redis-client/resp-client.ts';
+import { type Request, sendRequests } from '../../src/tools/redis-client/resp-client.ts';
 import { hasRedisTls, RedisProcess } from '../commands/redis-process.ts';
 import { flagsOf } from '../e2e/test-cluster.ts';
 import { Authority } from '../io/tls/authority.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { UserRules } from '../../src/commands/acl/user-rules.ts';
 import { createCommandTable } from '../../src/commands/all-commands.ts';
+import { UserRules } from '../../src/commands/permissions/user-rules.ts';
 import { elements, textOf } from '../compatibility/replies.ts';
 import { hasRedis72, RedisProcess } from './redis-process.ts';
 

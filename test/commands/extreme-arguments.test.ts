@@ -1,15 +1,15 @@
 // @module-tag heavy
 import { describe, expect, it } from 'vitest';
 import type { RegisteredCommand } from '../../src/commands/core/registered-command.ts';
-import type { StrongKeyspace } from '../../src/keyspaces/strong/strong-keyspace.ts';
 import { randomElement } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { MAX_KEY_BYTES } from '../../src/protocol/redis/key-limits.ts';
-import { EVENTUAL, MIRROR, QUORUM } from '../keyspaces/leaderless/test-network.ts';
-import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import type { StrongKeyspace } from '../../src/strong/keyspace/strong-keyspace.ts';
+import { EVENTUAL, MIRROR, QUORUM } from '../dynamo/test-network.ts';
 import { executeAlone } from '../node/execute-alone.ts';
 import { type Client, LinkedNodes } from '../node/linked-nodes.ts';
 import { seedRange } from '../sim/seed-range.ts';
+import { STRONG } from '../strong/strong-nodes.ts';
 import { isLong, SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { type Call, COMMANDS, callOf, describeCall, ENDLESS, ExtremeCalls, LIBRARY, SET_UP } from './extreme-calls.ts';

@@ -1,6 +1,6 @@
 import type { RegisteredCommand } from '../../src/commands/core/registered-command.ts';
 import { TABLE } from '../../src/commands/execution/command-lookup.ts';
-import { parseUsage, type UsageArgument } from '../../src/commands/server/argument-syntax.ts';
+import { parseUsage, type UsageArgument } from '../../src/commands/syntax/argument-syntax.ts';
 import type { Random } from '../../src/lib/ports/random.ts';
 import { randomChance, randomElement } from '../../src/lib/random.ts';
 import { argumentsNamed } from '../compatibility/odd-arguments.ts';

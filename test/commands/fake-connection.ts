@@ -1,6 +1,6 @@
-import type { Login, User } from '../../src/commands/acl/users.ts';
-import type { Connection, Consistency, Transaction } from '../../src/commands/core/connection.ts';
-import type { Subscriptions } from '../../src/commands/pubsub/subscriptions.ts';
+import type { Login, User } from '../../src/commands/permissions/users.ts';
+import type { Connection, Consistency, Transaction } from '../../src/commands/ports/connection.ts';
+import type { Subscriptions } from '../../src/commands/ports/subscriptions.ts';
 import { usersOfOneNode } from './users-of-one-node.ts';
 
 /** A connection without a session or a socket. There are 16 keyspaces. */

@@ -1,24 +1,15 @@
 import { runLocalQuery } from '../../src/commands/connection/client-queries.ts';
-import type { Connection } from '../../src/commands/core/connection.ts';
-import type { Server } from '../../src/commands/core/server.ts';
+import type { ClientQuery, ClientQueryResponse } from '../../src/commands/ports/clients.ts';
+import type { Membership, ServerMoves, ServerNode, ServerSlotRange } from '../../src/commands/ports/cluster.ts';
+import type { Connection } from '../../src/commands/ports/connection.ts';
+import { type KillDone, NOT_BUSY, type ServerKeyspace } from '../../src/commands/ports/keyspaces.ts';
+import { LatencySpikes } from '../../src/commands/ports/latency-spikes.ts';
+import type { ExplainSubject, QuarantinedRecord, ReplicaVersion } from '../../src/commands/ports/replication.ts';
+import type { Server } from '../../src/commands/ports/server.ts';
+import type { SettingProblem } from '../../src/commands/ports/settings.ts';
+import type { ServerMemory } from '../../src/commands/ports/stats.ts';
+import type { ServerDisk } from '../../src/commands/ports/storage.ts';
 import { changeOfImmutable } from '../../src/commands/server/config-set.ts';
-import { LatencySpikes } from '../../src/commands/server/latency-spikes.ts';
-import type { ClientQuery, ClientQueryResponse } from '../../src/commands/server-interfaces/clients.ts';
-import type {
-  Membership,
-  ServerMoves,
-  ServerNode,
-  ServerSlotRange,
-} from '../../src/commands/server-interfaces/cluster.ts';
-import { type KillDone, NOT_BUSY, type ServerKeyspace } from '../../src/commands/server-interfaces/keyspaces.ts';
-import type {
-  ExplainSubject,
-  QuarantinedRecord,
-  ReplicaVersion,
-} from '../../src/commands/server-interfaces/replication.ts';
-import type { SettingProblem } from '../../src/commands/server-interfaces/settings.ts';
-import type { ServerMemory } from '../../src/commands/server-interfaces/stats.ts';
-import type { ServerDisk } from '../../src/commands/server-interfaces/storage.ts';
 import type { BackupResult } from '../../src/lib/ports/disk.ts';
 import type { RemoteMember } from '../../src/lib/remote-regions.ts';
 import { WorkingMemory } from '../../src/lib/working-memory.ts';

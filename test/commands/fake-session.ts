@@ -1,7 +1,7 @@
 import { createCommandTable } from '../../src/commands/all-commands.ts';
 import { keyspaceOf } from '../../src/commands/connection/keyspace-of-connection.ts';
 import type { CommandContext, KeyspaceAccess } from '../../src/commands/core/context.ts';
-import { SessionSubscriptions } from '../../src/node/sessions/session-subscriptions.ts';
+import { SessionSubscriptions } from '../../src/node/connection/session-subscriptions.ts';
 import { ReplyWriter } from '../../src/protocol/resp/reply-writer.ts';
 import { FakeConnection } from './fake-connection.ts';
 import { FakeServer } from './fake-server.ts';

@@ -45,7 +45,7 @@ describe.runIf(hasRedis72())('a session replies like Redis 7.2', () => {
   afterAll(() => redis.stop());
 
   it('with the facts about commands that npm run commands:write fetches', async () => {
-    expect(readFile('src/commands/server/redis-facts.json')).toBe(await redisFacts(redis));
+    expect(readFile('src/commands/syntax/redis-facts.json')).toBe(await redisFacts(redis));
   });
 
   it('but describes no command with a summary of Redis', async () => {

@@ -1,9 +1,9 @@
 import type { Session } from '../../src/node/sessions/session.ts';
 import type { RedisProcess } from '../commands/redis-process.ts';
-import { EVENTUAL, MIRROR } from '../keyspaces/leaderless/test-network.ts';
-import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import { EVENTUAL, MIRROR } from '../dynamo/test-network.ts';
 import { executeAlone } from '../node/execute-alone.ts';
 import { Nodes } from '../node/test-nodes.ts';
+import { STRONG } from '../strong/strong-nodes.ts';
 import { elements, split } from './replies.ts';
 
 /** A command with the replies of both servers. All are latin1. */

@@ -2,8 +2,8 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { hasRedis8, REDIS_8 } from '../commands/redis-8.ts';
 import { RedisProcess } from '../commands/redis-process.ts';
 import { hasValkey, VALKEY } from '../commands/valkey.ts';
-import { requestOf, runOn, testMachine } from '../keyspaces/strong/test-machine.ts';
 import { BothTiers } from '../scripting/compiled/both-tiers.ts';
+import { requestOf, runOn, testMachine } from '../strong/test-machine.ts';
 import { elements, textOf } from './replies.ts';
 
 /** Each global and each member of a library, with its type. */

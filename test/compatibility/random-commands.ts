@@ -1,6 +1,6 @@
 import { createCommandTable } from '../../src/commands/all-commands.ts';
 import type { RegisteredCommand } from '../../src/commands/core/registered-command.ts';
-import { parseUsage, type UsageArgument } from '../../src/commands/server/argument-syntax.ts';
+import { parseUsage, type UsageArgument } from '../../src/commands/syntax/argument-syntax.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { isLogin } from './comparison.ts';
 import { ANY_ARGUMENT, argumentsNamed } from './odd-arguments.ts';

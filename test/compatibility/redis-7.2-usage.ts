@@ -1,4 +1,4 @@
-import type { Description } from '../../src/commands/core/description.ts';
+import type { Description } from '../../src/commands/syntax/description.ts';
 
 const LATER_OPTIONS =
   /\|IFNE .*IFDNE digest|\|DIFF\|DIFF1\|ANDOR\|ONE|(?<=MAX)\|COUNT| \[NOVALUES\]| \[KEEPREF\|DELREF\|ACKED\]/;

@@ -4,8 +4,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
 import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
 import { hasRedis72, RedisProcess } from '../commands/redis-process.ts';
-import { defaultNodes } from '../keyspaces/transactions/transaction-nodes.ts';
 import type { LinkedNodes } from '../node/linked-nodes.ts';
+import { defaultNodes } from '../records/transactions/transaction-nodes.ts';
 import { SLOW } from '../support/long.ts';
 
 /** Texts have spaces in place of line ends. */

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { CATEGORIES, isModuleCategory } from '../../src/commands/server/command-details.ts';
+import { CATEGORIES, isModuleCategory } from '../../src/commands/syntax/command-details.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
 import { hasRedis72, RedisProcess } from '../commands/redis-process.ts';

@@ -7,10 +7,10 @@ import { settings } from '../../src/config/setting.ts';
 import { DEFAULT_BUS_LIMITS } from '../../src/io/bus/limits.ts';
 import { ClientBackpressure } from '../../src/io/client-port/client-backpressure.ts';
 import { parseDuration, parseSize } from '../../src/lib/units.ts';
-import { DEFAULT_DISK, DEFAULT_REPLICATION_LIMITS } from '../../src/node/node-options.ts';
+import { DEFAULT_DISK, DEFAULT_REPLICATION_LIMITS } from '../../src/node/options/node-options.ts';
 import { DiskBackpressure } from '../../src/node/persistence/disk-backpressure.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
-import { EVENTUAL, SLOPPY, TestNetwork } from '../keyspaces/leaderless/test-network.ts';
+import { EVENTUAL, SLOPPY, TestNetwork } from '../dynamo/test-network.ts';
 import { client, Nodes, three } from '../node/test-nodes.ts';
 import { SLOW } from '../support/long.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { LEADERLESS_BYTE_COPIES, REPLICATED_BYTE_COPIES, REPLY_COPIES } from '../../src/lib/copy-factors.ts';
-import { workingLimitsOf } from '../../src/node/memory-plan.ts';
+import { workingLimitsOf } from '../../src/node/options/memory-plan.ts';
 import { memoryErrorOf } from '../../src/protocol/resp/request-cost.ts';
 import { readFile } from '../support/read-file.ts';
 

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
 import { METRICS } from '../../src/node/metrics/exposition.ts';
-import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
+import { EVENTUAL } from '../dynamo/test-network.ts';
 import { WatchedNodes } from '../node/console/watched-nodes.ts';
 import { alone, restart, run } from '../node/nodes-with-disks.ts';
 import { Nodes } from '../node/test-nodes.ts';
@@ -61,7 +61,20 @@ describe('docs/operating/info.md', () => {
 
 describe('docs/using/errors.md', () => {
   /** The folders whose code replies to clients. */
-  const FOLDERS = ['commands', 'io/client-port', 'keyspaces', 'node', 'protocol/resp', 'storage', 'types'];
+  const FOLDERS = [
+    'commands',
+    'dynamo',
+    'engine',
+    'engine-host',
+    'io/client-port',
+    'mirror',
+    'node',
+    'records',
+    'strong',
+    'protocol/resp',
+    'storage',
+    'types',
+  ];
 
   /** Words that begin strings other than errors, such as a command's syntax. */
   const OTHER_WORDS = new Set([

@@ -5,7 +5,7 @@ import { globSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync 
 import { basename, join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { readArchiveFile } from '../../src/io/archive/archive-file.ts';
-import { SlotCoverage } from '../../src/keyspaces/strong/snapshot/slot-coverage.ts';
+import { SlotCoverage } from '../../src/strong/keyspace/snapshot/slot-coverage.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { temporaryDir } from '../cli/server-process.ts';
 import { freePorts } from '../support/free-ports.ts';

@@ -1,6 +1,6 @@
 // Helpers for tests of nodes with an archive.
 import { globSync, statSync } from 'node:fs';
-import { sendRequests } from '../../src/io/redis-client/resp-client.ts';
+import { sendRequests } from '../../src/tools/redis-client/resp-client.ts';
 import { readFile } from '../support/read-file.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
 

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
-import { flipIn } from '../io/backup/backups.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
+import { flipIn } from '../tools/backup/backups.ts';
 import { TestCluster } from './test-cluster.ts';
 
 const HOUR_MS = 3_600_000;

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { requestRdb } from '../../src/io/rdb/replica-stream.ts';
+import { requestRdb } from '../../src/tools/rdb/replica-stream.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { run, temporaryDir } from '../cli/server-process.ts';
 import { hasRedis, REDIS_CLI } from '../commands/redis-process.ts';

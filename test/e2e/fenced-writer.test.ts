@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { type Connection, type Reply, type Request, RespConnection } from '../../src/io/redis-client/resp-client.ts';
-import { sharedFence } from '../../src/io/transfer/fenced-writer.ts';
-import { CheckpointStore } from '../../src/io/transfer/follow/checkpoint-store.ts';
-import { ClusterConnection } from '../../src/io/transfer/follow/cluster-connection.ts';
-import { RestoreTarget } from '../../src/io/transfer/restore/restore-target.ts';
-import { collectionPart } from '../../src/io/transfer/value-parts.ts';
-import { ValueRestorer } from '../../src/io/transfer/value-restorer.ts';
+import { sharedFence } from '../../src/tools/fenced-writer.ts';
+import { CheckpointStore } from '../../src/tools/follow/checkpoint-store.ts';
+import { ClusterConnection } from '../../src/tools/follow/cluster-connection.ts';
+import { type Connection, type Reply, type Request, RespConnection } from '../../src/tools/redis-client/resp-client.ts';
+import { RestoreTarget } from '../../src/tools/restore/restore-target.ts';
+import { collectionPart } from '../../src/tools/value-parts.ts';
+import { ValueRestorer } from '../../src/tools/value-restorer.ts';
 import { SLOW } from '../support/long.ts';
 import { deliverLate, proxyTo } from './request-proxy.ts';
 import { TestCluster } from './test-cluster.ts';

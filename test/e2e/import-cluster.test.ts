@@ -1,8 +1,8 @@
 // @module-tag slow
 
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { sendRequests } from '../../src/io/redis-client/resp-client.ts';
 import { hashTagOf, slotOf } from '../../src/protocol/redis/slots.ts';
+import { sendRequests } from '../../src/tools/redis-client/resp-client.ts';
 import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
 import { run } from '../cli/server-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';

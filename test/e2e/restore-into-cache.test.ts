@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { startNode } from '../../src/index.ts';
-import { type Reply, type Request, RespConnection } from '../../src/io/redis-client/resp-client.ts';
-import { RestoreTarget } from '../../src/io/transfer/restore/restore-target.ts';
-import { collectionPart } from '../../src/io/transfer/value-parts.ts';
-import { ValueRestorer } from '../../src/io/transfer/value-restorer.ts';
+import { type Reply, type Request, RespConnection } from '../../src/tools/redis-client/resp-client.ts';
+import { RestoreTarget } from '../../src/tools/restore/restore-target.ts';
+import { collectionPart } from '../../src/tools/value-parts.ts';
+import { ValueRestorer } from '../../src/tools/value-restorer.ts';
 import { SLOW } from '../support/long.ts';
 
 const TIMEOUT_MS = 60_000;

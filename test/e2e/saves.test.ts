@@ -12,9 +12,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { sendRequests } from '../../src/io/redis-client/resp-client.ts';
 import { RdbFileOutput } from '../../src/protocol/rdb/file-output.ts';
 import { ENCODING } from '../../src/protocol/rdb/value-output.ts';
+import { sendRequests } from '../../src/tools/redis-client/resp-client.ts';
 import { aofOf, run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';

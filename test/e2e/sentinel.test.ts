@@ -1,6 +1,6 @@
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { sendRequests } from '../../src/io/redis-client/resp-client.ts';
+import { sendRequests } from '../../src/tools/redis-client/resp-client.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';

@@ -4,7 +4,7 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { fieldOf, type Reply } from '../../src/io/redis-client/resp-client.ts';
+import { fieldOf, type Reply } from '../../src/tools/redis-client/resp-client.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { run } from '../cli/server-process.ts';
 import { freePorts } from '../support/free-ports.ts';

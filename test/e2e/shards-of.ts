@@ -1,4 +1,4 @@
-import { fieldOf, type Reply } from '../../src/io/redis-client/resp-client.ts';
+import { fieldOf, type Reply } from '../../src/tools/redis-client/resp-client.ts';
 import { run } from '../cli/server-process.ts';
 import { until } from '../support/until.ts';
 

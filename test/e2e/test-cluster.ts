@@ -1,8 +1,8 @@
 import type { ConnectionOptions } from 'node:tls';
 import { Redis } from 'ioredis';
 import { expect, inject } from 'vitest';
-import { isReady } from '../../src/io/redis-client/node-list.ts';
 import { MALFORMED } from '../../src/node/node.ts';
+import { isReady } from '../../src/tools/redis-client/node-list.ts';
 import { CoterieProcess } from '../cli/coterie-process.ts';
 import type { Authority } from '../io/tls/authority.ts';
 import { freePorts } from '../support/free-ports.ts';

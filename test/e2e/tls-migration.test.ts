@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Cluster, type Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
 import { MAGIC } from '../../src/io/bus/handshake-wire.ts';
-import { sendRequests } from '../../src/io/redis-client/resp-client.ts';
+import { sendRequests } from '../../src/tools/redis-client/resp-client.ts';
 import { Authority } from '../io/tls/authority.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
 import { flagsOf, TestCluster } from './test-cluster.ts';

@@ -6,7 +6,7 @@
 
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RespConnection } from '/app/dist/io/redis-client/resp-client.js';
+import { RespConnection } from '/app/dist/tools/redis-client/resp-client.js';
 
 const ACKNOWLEDGED = '/tmp/acknowledged';
 /** The quorum and the strong keyspace. The others may lose an acknowledged write with a volume. */

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import { Actors } from '../../src/cluster/clocks/actors.ts';
-import { firstOperationId } from '../../src/keyspaces/operation-id.ts';
+import { firstOperationId } from '../../src/engine-host/operation-id.ts';
 import { DeadlineQueue } from '../../src/lib/deadline-queue.ts';
 
 const startedAt = (startedMs: number) => ({ startedMs });

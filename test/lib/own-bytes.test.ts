@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { Actors } from '../../src/cluster/clocks/actors.ts';
-import type { Connection } from '../../src/commands/core/connection.ts';
+import type { Connection } from '../../src/commands/ports/connection.ts';
+import { ActorCodec } from '../../src/engine-host/wire/actor-codec.ts';
 import { encodePayload } from '../../src/io/bus/payload.ts';
-import { ActorCodec } from '../../src/keyspaces/wire/actor-codec.ts';
 import { ByteReader } from '../../src/lib/byte-reader.ts';
 import { ByteWriter } from '../../src/lib/byte-writer.ts';
 import { SlowLog } from '../../src/node/sessions/slow-log.ts';

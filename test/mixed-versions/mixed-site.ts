@@ -1,9 +1,9 @@
 import { expect, inject } from 'vitest';
-import { fieldOf, type Reply } from '../../src/io/redis-client/resp-client.ts';
-import { REPLICAS_DIFFER } from '../../src/keyspaces/strong/state-machine/state-digests.ts';
 import { randomBelow } from '../../src/lib/random.ts';
 import type { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { NEWEST_VERSION } from '../../src/protocol/redis/log-version.ts';
+import { REPLICAS_DIFFER } from '../../src/strong/member/state-digests.ts';
+import { fieldOf, type Reply } from '../../src/tools/redis-client/resp-client.ts';
 import type { Machine } from '../e2e/operations/machine.ts';
 import { Site } from '../e2e/operations/site.ts';
 import { restartInTurn, type Step } from '../e2e/operations/steps.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
-import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import { EVENTUAL } from '../dynamo/test-network.ts';
+import { STRONG } from '../strong/strong-nodes.ts';
 import { client, three } from './test-nodes.ts';
 
 function twoClients() {

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { ClockGuard } from '../../src/cluster/clocks/clock-guard.ts';
 import { wallMsOf } from '../../src/cluster/clocks/hybrid-clock.ts';
-import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
+import { MessageType } from '../../src/engine-host/wire/message-type.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
 import { MAX_MAP_BYTES } from '../../src/storage/records/field-map.ts';

@@ -5,7 +5,7 @@ import { type RdbSink, RdbSnapshot } from '../../src/node/export/rdb-snapshot.ts
 import { COLLECTION_ENCODINGS, elementsIn } from '../../src/protocol/rdb/encodings.ts';
 import { type RdbKey, readHeader, readItem } from '../../src/protocol/rdb/file-items.ts';
 import { RdbInput } from '../../src/protocol/rdb/rdb-input.ts';
-import { CrdtNodes } from '../keyspaces/crdt/crdt-nodes.ts';
+import { CrdtNodes } from '../records/crdt/crdt-nodes.ts';
 
 const NAMES = Array.from({ length: 100 }, () => randomBytes(5_000).toString('hex')).sort();
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Node } from '../../src/node/node.ts';
-import { DEFAULT_DISK } from '../../src/node/node-options.ts';
+import { DEFAULT_DISK } from '../../src/node/options/node-options.ts';
 import { SLOW } from '../support/long.ts';
 import { ALONE, alone, restart, run, storeOf } from './nodes-with-disks.ts';
 import { client, type Nodes, STORE } from './test-nodes.ts';

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
-import type { StrongKeyspace } from '../../src/keyspaces/strong/strong-keyspace.ts';
+import type { KeyspacePolicy } from '../../src/engine-host/policy.ts';
 import type { Disk } from '../../src/lib/ports/disk.ts';
 import type { SpaceAccount } from '../../src/lib/ports/space-account.ts';
 import type { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
-import { EVENTUAL, MIRROR, QUORUM } from '../keyspaces/leaderless/test-network.ts';
-import { groupSeenBy, STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import type { StrongKeyspace } from '../../src/strong/keyspace/strong-keyspace.ts';
+import { EVENTUAL, MIRROR, QUORUM } from '../dynamo/test-network.ts';
+import { groupSeenBy, STRONG } from '../strong/strong-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { type Client, LinkedNodes } from './linked-nodes.ts';
 

@@ -1,13 +1,13 @@
 // @module-tag heavy
 import { describe, expect, it } from 'vitest';
 import { TABLE } from '../../src/commands/execution/command-lookup.ts';
+import type { KeyspacePolicy } from '../../src/engine-host/policy.ts';
 import { archivedNode } from '../../src/io/startup/start-archiver.ts';
-import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
-import { SaveGate } from '../../src/keyspaces/strong/persistence/save-gate.ts';
-import { DiskAdmission } from '../../src/keyspaces/strong/requests/disk-admission.ts';
 import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
-import { EVENTUAL, MIRROR } from '../keyspaces/leaderless/test-network.ts';
-import { groupSeenBy, STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import { SaveGate } from '../../src/strong/member/persistence/save-gate.ts';
+import { DiskAdmission } from '../../src/strong/shard/requests/disk-admission.ts';
+import { EVENTUAL, MIRROR } from '../dynamo/test-network.ts';
+import { groupSeenBy, STRONG } from '../strong/strong-nodes.ts';
 import { LONG_ONLY, SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import type { Client } from './linked-nodes.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { KeyspaceEvents } from '../../src/keyspaces/keyspace-events.ts';
+import { KeyspaceEvents } from '../../src/engine-host/keyspace-events.ts';
 import type { Node } from '../../src/node/node.ts';
-import { EVENTUAL, MIRROR, QUORUM } from '../keyspaces/leaderless/test-network.ts';
-import { groupSeenBy, ON_DISK, STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import { EVENTUAL, MIRROR, QUORUM } from '../dynamo/test-network.ts';
+import { groupSeenBy, ON_DISK, STRONG } from '../strong/strong-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { client, linkAll, Nodes } from './test-nodes.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { NodeOptions } from '../../src/node/node-options.ts';
-import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
+import type { NodeOptions } from '../../src/node/options/node-options.ts';
+import { EVENTUAL, QUORUM } from '../dynamo/test-network.ts';
 import { SLOW } from '../support/long.ts';
 import { client, linkAll, Nodes, three } from './test-nodes.ts';
 

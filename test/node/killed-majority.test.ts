@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { NodeOptions } from '../../src/node/node-options.ts';
-import { QUORUM } from '../keyspaces/leaderless/test-network.ts';
+import type { NodeOptions } from '../../src/node/options/node-options.ts';
+import { QUORUM } from '../dynamo/test-network.ts';
 import { SLOW } from '../support/long.ts';
 import { run, storeOf } from './nodes-with-disks.ts';
 import { linkAll, type Nodes, STORE, three } from './test-nodes.ts';

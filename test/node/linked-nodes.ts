@@ -1,12 +1,12 @@
 import type { AclFile } from '../../src/lib/ports/acl-file.ts';
 import type { Backups } from '../../src/lib/ports/disk.ts';
 import type { Node } from '../../src/node/node.ts';
-import type { NodeOptions } from '../../src/node/node-options.ts';
+import type { NodeOptions } from '../../src/node/options/node-options.ts';
 import type { Session } from '../../src/node/sessions/session.ts';
 import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
-import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
-import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import { EVENTUAL, QUORUM } from '../dynamo/test-network.ts';
 import { type Reply, replyIn } from '../protocol/resp/reference-reply-decoder.ts';
+import { STRONG } from '../strong/strong-nodes.ts';
 import { executeAlone } from './execute-alone.ts';
 import { Nodes } from './test-nodes.ts';
 

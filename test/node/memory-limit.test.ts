@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { EvictionPolicy } from '../../src/protocol/redis/eviction-policy.ts';
-import { EVENTUAL, MIRROR, QUORUM } from '../keyspaces/leaderless/test-network.ts';
+import { EVENTUAL, MIRROR, QUORUM } from '../dynamo/test-network.ts';
 import { SLOW } from '../support/long.ts';
 import { executeAlone } from './execute-alone.ts';
 import { LinkedNodes } from './linked-nodes.ts';

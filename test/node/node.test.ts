@@ -2,11 +2,11 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MalformedMessageError } from '../../src/lib/byte-reader.ts';
 import type { PeerIdentity } from '../../src/lib/ports/outbox.ts';
-import { decodeControl, encodeControl } from '../../src/node/control-messages.ts';
-import { DEFAULT_ANTI_ENTROPY, DEFAULT_REPLICATION_LIMITS } from '../../src/node/node-options.ts';
-import { ClientCounters } from '../../src/node/sessions/client-counters.ts';
+import { ClientCounters } from '../../src/node/connection/client-counters.ts';
+import { decodeControl, encodeControl } from '../../src/node/member/control-messages.ts';
+import { DEFAULT_ANTI_ENTROPY, DEFAULT_REPLICATION_LIMITS } from '../../src/node/options/node-options.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
-import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
+import { EVENTUAL } from '../dynamo/test-network.ts';
 import { SLOW } from '../support/long.ts';
 import { client, type Envelope, linkAll, Nodes, three } from './test-nodes.ts';
 

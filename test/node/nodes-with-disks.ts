@@ -1,8 +1,8 @@
-import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
+import type { KeyspacePolicy } from '../../src/engine-host/policy.ts';
 import type { Node } from '../../src/node/node.ts';
-import type { NodeOptions } from '../../src/node/node-options.ts';
+import type { NodeOptions } from '../../src/node/options/node-options.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
-import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
+import { EVENTUAL } from '../dynamo/test-network.ts';
 import { client, Nodes } from './test-nodes.ts';
 
 export const SYNC: KeyspacePolicy = { ...EVENTUAL, durability: 'sync' };

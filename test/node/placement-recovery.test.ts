@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { isRetryable } from '../../src/cluster/ring-changes/requests.ts';
-import type { NodeOptions } from '../../src/node/node-options.ts';
-import { MIRROR, QUORUM } from '../keyspaces/leaderless/test-network.ts';
+import type { NodeOptions } from '../../src/node/options/node-options.ts';
+import { MIRROR, QUORUM } from '../dynamo/test-network.ts';
 import { SLOW } from '../support/long.ts';
 import { RegionNodes } from './region-nodes.ts';
 

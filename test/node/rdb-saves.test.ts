@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { DumpEvents, DumpFiles, DumpKind, DumpWriter } from '../../src/lib/ports/dump-files.ts';
 import { SavePacer } from '../../src/node/export/save-pacer.ts';
-import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import { STRONG } from '../strong/strong-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { client, linkAll, Nodes } from './test-nodes.ts';
 

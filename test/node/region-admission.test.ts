@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
-import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
-import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import type { KeyspacePolicy } from '../../src/engine-host/policy.ts';
+import { EVENTUAL, QUORUM } from '../dynamo/test-network.ts';
+import { STRONG } from '../strong/strong-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { SYNC } from './nodes-with-disks.ts';
 import { RegionNodes } from './region-nodes.ts';

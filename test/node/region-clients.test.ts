@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
-import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
-import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
+import type { KeyspacePolicy } from '../../src/engine-host/policy.ts';
+import { MessageType } from '../../src/engine-host/wire/message-type.ts';
+import { EVENTUAL, QUORUM } from '../dynamo/test-network.ts';
 import { RegionNodes } from './region-nodes.ts';
 
 const LOCAL: KeyspacePolicy = { ...EVENTUAL, read: 'local-one', write: 'local-one' };

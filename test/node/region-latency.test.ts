@@ -1,10 +1,10 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { Peer } from '../../src/cluster/peers/peer.ts';
-import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
-import { decodeControl } from '../../src/node/control-messages.ts';
-import { recordRoundTrip, unmeasured } from '../../src/node/round-trips.ts';
-import { EVENTUAL, MIRROR } from '../keyspaces/leaderless/test-network.ts';
-import { groupSeenBy, STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import { MessageType } from '../../src/engine-host/wire/message-type.ts';
+import { decodeControl } from '../../src/node/member/control-messages.ts';
+import { recordRoundTrip, unmeasured } from '../../src/node/member/round-trips.ts';
+import { EVENTUAL, MIRROR } from '../dynamo/test-network.ts';
+import { groupSeenBy, STRONG } from '../strong/strong-nodes.ts';
 import { isLong } from '../support/long.ts';
 import { Client } from './linked-nodes.ts';
 import { RegionNodes } from './region-nodes.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
-import type { NodeOptions } from '../../src/node/node-options.ts';
-import { EVENTUAL, MIRROR, QUORUM } from '../keyspaces/leaderless/test-network.ts';
-import { ON_DISK, STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import type { KeyspacePolicy } from '../../src/engine-host/policy.ts';
+import type { NodeOptions } from '../../src/node/options/node-options.ts';
+import { EVENTUAL, MIRROR, QUORUM } from '../dynamo/test-network.ts';
+import { ON_DISK, STRONG } from '../strong/strong-nodes.ts';
 import { LONG_ONLY, SLOW } from '../support/long.ts';
 import { Client } from './linked-nodes.ts';
 import { storeOf } from './nodes-with-disks.ts';

@@ -1,6 +1,6 @@
 import type { Node } from '../../src/node/node.ts';
-import type { NodeOptions } from '../../src/node/node-options.ts';
-import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
+import type { NodeOptions } from '../../src/node/options/node-options.ts';
+import { EVENTUAL, QUORUM } from '../dynamo/test-network.ts';
 import { Client } from './linked-nodes.ts';
 import { type Envelope, Nodes } from './test-nodes.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
-import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
+import type { KeyspacePolicy } from '../../src/engine-host/policy.ts';
+import { EVENTUAL } from '../dynamo/test-network.ts';
 import { SLOW } from '../support/long.ts';
 import { storeOf } from './nodes-with-disks.ts';
 import { RegionNodes } from './region-nodes.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { OutgoingSnapshots } from '../../src/keyspaces/strong/snapshot/outgoing-snapshots.ts';
-import { groupSeenBy, STRONG, votersSeenBy } from '../keyspaces/strong/strong-nodes.ts';
+import { OutgoingSnapshots } from '../../src/strong/member/snapshot/outgoing-snapshots.ts';
+import { groupSeenBy, STRONG, votersSeenBy } from '../strong/strong-nodes.ts';
 import { LONG_ONLY, SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { Client } from './linked-nodes.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
+import { MessageType } from '../../src/engine-host/wire/message-type.ts';
 import type { Node } from '../../src/node/node.ts';
 import { SLOW } from '../support/long.ts';
 import { LinkedNodes } from './linked-nodes.ts';

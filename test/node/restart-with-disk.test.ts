@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import type { Node } from '../../src/node/node.ts';
-import type { NodeOptions } from '../../src/node/node-options.ts';
+import type { NodeOptions } from '../../src/node/options/node-options.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
 import { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
-import { EVENTUAL, QUORUM, SLOPPY } from '../keyspaces/leaderless/test-network.ts';
+import { EVENTUAL, QUORUM, SLOPPY } from '../dynamo/test-network.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { meetThird, restartThird, run, SYNC, storeOf } from './nodes-with-disks.ts';

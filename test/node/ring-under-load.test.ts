@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Placement } from '../../src/cluster/replica-placement/placement.ts';
-import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
+import { MessageType } from '../../src/engine-host/wire/message-type.ts';
 import type { Node } from '../../src/node/node.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';

@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import type { DumpFiles } from '../../src/lib/ports/dump-files.ts';
 import { DumpStatus, versionOf } from '../../src/node/export/dump-status.ts';
 import { Saves } from '../../src/node/export/saves.ts';
-import type { NodeOptions, NodePorts } from '../../src/node/node-options.ts';
-import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
+import type { NodeOptions, NodePorts } from '../../src/node/options/node-options.ts';
+import { ShardedNodes } from '../strong/shards/sharded-nodes.ts';
 
 it('the save rules pause for nine times the duration of a save, unless the file is the only copy', () => {
   const status = new DumpStatus(undefined, 0);

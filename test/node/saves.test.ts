@@ -5,7 +5,7 @@ import type { Node } from '../../src/node/node.ts';
 import type { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
 import { NO_DISK_FAULTS, SimulatedDrive } from '../../src/sim/disk/simulated-drive.ts';
 import { VirtualTime } from '../../src/sim/world/virtual-clock.ts';
-import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
+import { EVENTUAL } from '../dynamo/test-network.ts';
 import { client, Nodes } from './test-nodes.ts';
 
 const BATCHED = [{ ...EVENTUAL, durability: 'batched' as const }];

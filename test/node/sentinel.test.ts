@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
-import { DEFAULT_REPLICATION_LIMITS, type NodeOptions } from '../../src/node/node-options.ts';
-import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
-import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import { MessageType } from '../../src/engine-host/wire/message-type.ts';
+import { DEFAULT_REPLICATION_LIMITS, type NodeOptions } from '../../src/node/options/node-options.ts';
+import { EVENTUAL } from '../dynamo/test-network.ts';
+import { STRONG } from '../strong/strong-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { Client, LinkedNodes } from './linked-nodes.ts';
 

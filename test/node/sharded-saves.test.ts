@@ -1,16 +1,16 @@
 // @module-tag slow
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { decodeStrong } from '../../src/keyspaces/strong/messages.ts';
-import type { CopyMessage } from '../../src/keyspaces/strong/snapshot/copy-messages.ts';
-import { LocalSnapshot } from '../../src/keyspaces/strong/snapshot/shard-snapshot.ts';
-import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
+import { MessageType } from '../../src/engine-host/wire/message-type.ts';
 import { DumpStatus, versionOf } from '../../src/node/export/dump-status.ts';
 import { type RdbSink, RdbSnapshot } from '../../src/node/export/rdb-snapshot.ts';
 import { warningsIn } from '../../src/protocol/rdb/file-warnings.ts';
 import { hashTagOf } from '../../src/protocol/redis/slots.ts';
+import type { CopyMessage } from '../../src/strong/member/copy-messages.ts';
+import { decodeStrong } from '../../src/strong/member/messages.ts';
+import { LocalSnapshot } from '../../src/strong/shard/snapshot/shard-snapshot.ts';
 import { PageTable } from '../../src/types/collections/pages/page-table.ts';
-import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
+import { ShardedNodes } from '../strong/shards/sharded-nodes.ts';
 import type { Envelope } from './test-nodes.ts';
 
 const NAMES = Array.from({ length: 200 }, (_, i) => `<key${i}>`).sort();

@@ -1,6 +1,6 @@
+import type { KeyspacePolicy } from '../../src/engine-host/policy.ts';
 import { DiskAccount } from '../../src/io/disk/space/disk-account.ts';
 import type { SpaceReport } from '../../src/io/disk/space/store-space.ts';
-import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
 import type { Disk } from '../../src/lib/ports/disk.ts';
 import { sum } from '../../src/lib/sum.ts';
 import type { DiskMoment, SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';

@@ -1,8 +1,8 @@
-import type { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
-import { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engine.ts';
+import type { Keyspace } from '../../src/dynamo/keyspace/keyspace.ts';
+import { LeaderlessEngine } from '../../src/dynamo/leaderless-engine.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { NO_RECORD } from '../../src/storage/record-store.ts';
-import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
+import { EVENTUAL, QUORUM } from '../dynamo/test-network.ts';
 import { LinkedNodes } from './linked-nodes.ts';
 import type { Envelope } from './test-nodes.ts';
 

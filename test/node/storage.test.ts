@@ -1,9 +1,9 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { Node } from '../../src/node/node.ts';
-import type { NodeOptions } from '../../src/node/node-options.ts';
+import type { NodeOptions } from '../../src/node/options/node-options.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
-import { QUORUM, SLOPPY } from '../keyspaces/leaderless/test-network.ts';
+import { QUORUM, SLOPPY } from '../dynamo/test-network.ts';
 import { ALONE, alone, BATCHED, meetThird, restart, run, SYNC, storeOf } from './nodes-with-disks.ts';
 import { client, type Nodes, STORE, three } from './test-nodes.ts';
 

@@ -1,10 +1,10 @@
 // @module-tag slow
 import { describe, expect, it } from 'vitest';
 import type { Node } from '../../src/node/node.ts';
-import type { NodeOptions } from '../../src/node/node-options.ts';
+import type { NodeOptions } from '../../src/node/options/node-options.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
-import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
+import { EVENTUAL, QUORUM } from '../dynamo/test-network.ts';
 import { client, linkAll, type Nodes, three } from './test-nodes.ts';
 
 const KEY = Buffer.from('k');

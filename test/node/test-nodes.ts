@@ -1,20 +1,20 @@
 import { RingCache } from '../../src/cluster/ring/ring-cache.ts';
+import { LONG_MESSAGE_BYTES } from '../../src/engine-host/wire/message-type.ts';
 import { LUA_MODULE } from '../../src/io/package/lua-module.ts';
 import { snowballStem } from '../../src/io/package/stemmer.ts';
-import { LONG_MESSAGE_BYTES } from '../../src/keyspaces/wire/message-type.ts';
 import type { Disk } from '../../src/lib/ports/disk.ts';
 import type { LogFields } from '../../src/lib/ports/log.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
-import type { EngineFactory } from '../../src/node/make-engines.ts';
+import type { EngineFactory } from '../../src/node/member/make-engines.ts';
 import { Node } from '../../src/node/node.ts';
-import type { NodeOptions, NodePorts } from '../../src/node/node-options.ts';
+import type { NodeOptions, NodePorts } from '../../src/node/options/node-options.ts';
 import { NEWEST_VERSION, OLDEST_PROPOSED_VERSION } from '../../src/protocol/redis/log-version.ts';
 import { ScriptCompiler } from '../../src/scripting/compiled/script-compiler.ts';
 import { SimulatedCache } from '../../src/sim/disk/simulated-cache.ts';
 import { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
 import { NO_DISK_FAULTS, SimulatedDrive } from '../../src/sim/disk/simulated-drive.ts';
 import { VirtualTime } from '../../src/sim/world/virtual-clock.ts';
-import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
+import { EVENTUAL, QUORUM } from '../dynamo/test-network.ts';
 import { nodeOptions } from '../support/node-options.ts';
 import { executeAlone } from './execute-alone.ts';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { TickPacer } from '../../src/node/tick-pacer.ts';
-import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
-import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
-import { STRONG, StrongClient, threeStrong } from '../keyspaces/strong/strong-nodes.ts';
+import { EVENTUAL } from '../dynamo/test-network.ts';
+import { ShardedNodes } from '../strong/shards/sharded-nodes.ts';
+import { STRONG, StrongClient, threeStrong } from '../strong/strong-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { Nodes } from './test-nodes.ts';
 

@@ -1,6 +1,6 @@
 // @module-tag slow
 import { describe, expect, it } from 'vitest';
-import { STRONG, StrongClient } from '../keyspaces/strong/strong-nodes.ts';
+import { STRONG, StrongClient } from '../strong/strong-nodes.ts';
 import { Nodes } from './test-nodes.ts';
 
 const ZONES: Readonly<Record<string, string>> = { n1: 'a', n2: 'a', n3: 'b', n4: 'b', n5: 'c', n6: 'c', n7: 'a' };

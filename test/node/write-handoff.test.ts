@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
-import { CrdtNodes } from '../keyspaces/crdt/crdt-nodes.ts';
+import { MessageType } from '../../src/engine-host/wire/message-type.ts';
+import { CrdtNodes } from '../records/crdt/crdt-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { SlowLinks } from './slow-links.ts';
 

@@ -1,15 +1,15 @@
 // @module-tag heavy
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Expiry } from '../../src/keyspaces/strong/group/expiry.ts';
 import { LiveIndex } from '../../src/search/index/live-index.ts';
 import { NumberIndex } from '../../src/search/index/number-index.ts';
 import { SharedScan } from '../../src/search/index/shared-scan.ts';
 import { END_OF_KEYS } from '../../src/storage/operations/key-page.ts';
-import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
+import { Expiry } from '../../src/strong/shard/expiry.ts';
 import type { Client } from '../node/linked-nodes.ts';
 import type { Reply } from '../protocol/resp/reference-reply-decoder.ts';
 import { seedRange } from '../sim/seed-range.ts';
+import { ShardedNodes } from '../strong/shards/sharded-nodes.ts';
 import { expectSomeSeed } from '../support/catching.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { applyOn, testMachine, transactionOf } from '../keyspaces/strong/test-machine.ts';
+import { applyOn, testMachine, transactionOf } from '../strong/test-machine.ts';
 import { SearchReplica } from './replica.ts';
 import { Searcher } from './searcher.ts';
 

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { lineOf, parseAclFile } from '../../src/commands/acl/acl-file.ts';
-import { UserRules } from '../../src/commands/acl/user-rules.ts';
 import { TABLE } from '../../src/commands/execution/command-lookup.ts';
-import { applyOn, testMachine, transactionOf } from '../keyspaces/strong/test-machine.ts';
+import { UserRules } from '../../src/commands/permissions/user-rules.ts';
+import { applyOn, testMachine, transactionOf } from '../strong/test-machine.ts';
 
 const COMMANDS = ['search', 'info', '_list', 'tagvals', 'create', 'dropindex', 'config|set'];
 

@@ -1,12 +1,12 @@
 import { describe, expect, it, vi } from 'vitest';
-import { type QueuedSearch, SearchQueue } from '../../src/keyspaces/strong/search/search-queue.ts';
 import type { Steps } from '../../src/lib/steps.ts';
 import { Slice } from '../../src/lib/time-slices.ts';
 import { IndexSet } from '../../src/search/index/index-set.ts';
 import { NumberIndex } from '../../src/search/index/number-index.ts';
-import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
+import { type QueuedSearch, SearchQueue } from '../../src/strong/machine/search/search-queue.ts';
 import type { Client } from '../node/linked-nodes.ts';
 import type { Reply } from '../protocol/resp/reference-reply-decoder.ts';
+import { ShardedNodes } from '../strong/shards/sharded-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 

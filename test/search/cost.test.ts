@@ -5,7 +5,7 @@ import { KeyFeed } from '../../src/search/index/key-feed.ts';
 import { LiveIndex } from '../../src/search/index/live-index.ts';
 import { TermIndex } from '../../src/search/index/term-index.ts';
 import { RecordStore } from '../../src/storage/record-store.ts';
-import { applyOn, requestOf, transactionOf } from '../keyspaces/strong/test-machine.ts';
+import { applyOn, requestOf, transactionOf } from '../strong/test-machine.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { Dice } from './model.ts';

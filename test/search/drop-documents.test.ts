@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
+import { ShardedNodes } from '../strong/shards/sharded-nodes.ts';
 import { SLOW } from '../support/long.ts';
 
 const DOCUMENTS = 3_500;

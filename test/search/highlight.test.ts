@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { NEWEST_VERSION } from '../../src/protocol/redis/log-version.ts';
 import { MatchedText } from '../../src/search/highlight/matched-text.ts';
-import { transactionOf } from '../keyspaces/strong/test-machine.ts';
+import { transactionOf } from '../strong/test-machine.ts';
 import { plant } from '../support/plant.ts';
 import { SearchReplica } from './replica.ts';
 

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { fitsVersion } from '../../src/keyspaces/strong/group/group-version.ts';
 import { withSettings } from '../../src/search/query-settings.ts';
 import { hitFromValue, hitToValue } from '../../src/search/results/hit.ts';
 import { PartWriter } from '../../src/search/results/part.ts';
 import { READ_INDEX } from '../../src/search/shard-operations.ts';
 import type { Value } from '../../src/search/value.ts';
-import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
-import { requestOf } from '../keyspaces/strong/test-machine.ts';
+import { fitsVersion } from '../../src/strong/member/group-version.ts';
 import type { Reply } from '../protocol/resp/reference-reply-decoder.ts';
+import { ShardedNodes } from '../strong/shards/sharded-nodes.ts';
+import { requestOf } from '../strong/test-machine.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { SearchReplica } from './replica.ts';

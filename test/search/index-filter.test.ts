@@ -3,7 +3,7 @@ import type { LogVersion } from '../../src/protocol/redis/log-version.ts';
 import { exp, log, log2, pow } from '../../src/search/expression/exponentials.ts';
 import { parseExpression } from '../../src/search/expression/parse-expression.ts';
 import { AGGREGATION, INDEX_FILTER, type Semantics } from '../../src/search/expression/semantics.ts';
-import { applyOn, testMachine, transactionOf } from '../keyspaces/strong/test-machine.ts';
+import { applyOn, testMachine, transactionOf } from '../strong/test-machine.ts';
 import { SearchReplica } from './replica.ts';
 
 const WRITES = {

@@ -1,14 +1,14 @@
 // @module-tag heavy
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
-import { Batcher } from '../../src/keyspaces/strong/requests/batcher.ts';
-import { RemoteVoter } from '../../src/keyspaces/strong/requests/remote-voter.ts';
-import { ShardMemory } from '../../src/keyspaces/strong/shards/shard-memory.ts';
+import type { KeyspacePolicy } from '../../src/engine-host/policy.ts';
 import { DocumentSnapshot } from '../../src/search/documents/document-snapshot.ts';
 import { Headroom } from '../../src/search/index/headroom.ts';
 import { LiveIndex } from '../../src/search/index/live-index.ts';
-import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
+import { ShardMemory } from '../../src/strong/keyspace/shards/shard-memory.ts';
+import { Batcher } from '../../src/strong/shard/requests/batcher.ts';
+import { RemoteVoter } from '../../src/strong/shard/requests/remote-voter.ts';
 import type { Client } from '../node/linked-nodes.ts';
+import { ShardedNodes } from '../strong/shards/sharded-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { times } from './vector/model.ts';

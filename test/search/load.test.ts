@@ -1,12 +1,12 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Request } from '../../src/keyspaces/strong-request.ts';
+import type { Request } from '../../src/engine-host/strong-request.ts';
 import { NEWEST_VERSION } from '../../src/protocol/redis/log-version.ts';
 import { identityOf } from '../../src/search/aggregate/reducers.ts';
 import { parseExpression } from '../../src/search/expression/parse-expression.ts';
 import { TermIndex } from '../../src/search/index/term-index.ts';
 import { READ_INDEX } from '../../src/search/shard-operations.ts';
-import { applyOn, requestOf } from '../keyspaces/strong/test-machine.ts';
 import type { Reply } from '../protocol/resp/reference-reply-decoder.ts';
+import { applyOn, requestOf } from '../strong/test-machine.ts';
 import { SearchReplica } from './replica.ts';
 import { Searcher } from './searcher.ts';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { Scanner } from '../../src/search/query/scanner.ts';
 import { LANGUAGES } from '../../src/search/text/stems.ts';
-import { applyOn, transactionOf } from '../keyspaces/strong/test-machine.ts';
 import { seedRange } from '../sim/seed-range.ts';
+import { applyOn, transactionOf } from '../strong/test-machine.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { fuzz } from './fuzzer.ts';

@@ -1,7 +1,7 @@
-import type { StateMachine, StateMachinePorts } from '../../src/keyspaces/strong/state-machine/state-machine.ts';
 import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
-import { applyOn, testMachine } from '../keyspaces/strong/test-machine.ts';
+import type { StateMachine, StateMachinePorts } from '../../src/strong/machine/state-machine.ts';
 import { type Reply, replyIn } from '../protocol/resp/reference-reply-decoder.ts';
+import { applyOn, testMachine } from '../strong/test-machine.ts';
 
 /** One state machine, which runs each command in a transaction. */
 export class SearchReplica {

@@ -1,9 +1,9 @@
-import type { NodeHost } from '../../src/keyspaces/engine-host.ts';
-import { ClientSearches } from '../../src/keyspaces/strong/search/client-searches.ts';
+import type { NodeHost } from '../../src/engine-host/engine-host.ts';
 import { WorkingMemory } from '../../src/lib/working-memory.ts';
 import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
-import { applyOn } from '../keyspaces/strong/test-machine.ts';
+import { ClientSearches } from '../../src/strong/keyspace/search/client-searches.ts';
 import { type Reply, replyIn } from '../protocol/resp/reference-reply-decoder.ts';
+import { applyOn } from '../strong/test-machine.ts';
 import type { SearchReplica } from './replica.ts';
 
 /** The client's node, with one replica as its shard. */

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { Admission } from '../../src/keyspaces/strong/requests/admission.ts';
-import { ScriptSharing } from '../../src/keyspaces/strong/shards/script-sharing.ts';
-import type { StrongRequest } from '../../src/keyspaces/strong-request.ts';
+import type { StrongRequest } from '../../src/engine-host/strong-request.ts';
 import { errorReply } from '../../src/protocol/resp/encoded-reply.ts';
 import { DEFINE_INDEX } from '../../src/search/shard-operations.ts';
-import { MOVES, ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
+import { ScriptSharing } from '../../src/strong/keyspace/shards/script-sharing.ts';
+import { Admission } from '../../src/strong/shard/requests/admission.ts';
+import { MOVES, ShardedNodes } from '../strong/shards/sharded-nodes.ts';
 import { plant } from '../support/plant.ts';
 
 const CREATE = 'FT.CREATE i PREFIX 1 d: SCHEMA n NUMERIC';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Replicator } from '../../src/keyspaces/leaderless/coordinator/replicator.ts';
+import { Replicator } from '../../src/dynamo/coordinator/replicator.ts';
 import { simulateStrongCache } from '../../src/sim/index.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';

@@ -2,11 +2,11 @@
 // @module-tag heavy
 
 import { describe, expect, it } from 'vitest';
-import { FeedStream } from '../../src/keyspaces/strong/change-feeds/feed-stream.ts';
-import { Inbox } from '../../src/keyspaces/strong/change-feeds/inbox.ts';
-import { type Delivery, Outbox } from '../../src/keyspaces/strong/change-feeds/outbox.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
 import { DURABLE_STRONG_FAULTS, LOCAL_READS } from '../../src/sim/strong/simulate-strong.ts';
+import { FeedStream } from '../../src/strong/machine/change-feeds/feed-stream.ts';
+import { Inbox } from '../../src/strong/machine/change-feeds/inbox.ts';
+import { type Delivery, Outbox } from '../../src/strong/machine/change-feeds/outbox.ts';
 import { Dataset } from '../../src/types/dataset/dataset.ts';
 import { expectSomeSeed } from '../support/catching.ts';
 import { plant } from '../support/plant.ts';

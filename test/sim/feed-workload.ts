@@ -1,4 +1,3 @@
-import { parseRanges } from '../../src/keyspaces/strong/shards/shard-commands.ts';
 import { randomBelow, randomChance, randomElement, randomFraction } from '../../src/lib/random.ts';
 import type { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { hashTagOf, SLOT_COUNT, slotFilter } from '../../src/protocol/redis/slots.ts';
@@ -16,6 +15,7 @@ import {
 import { SimClient } from '../../src/sim/workloads/client.ts';
 import type { Behaviour, Checker, Pace, Request } from '../../src/sim/workloads/workload.ts';
 import type { VirtualWorld } from '../../src/sim/world/virtual-world.ts';
+import { parseRanges } from '../../src/strong/machine/shards/shard-commands.ts';
 
 /** Each script takes its key one step through a cycle of events, and counts them in a key that the feed does not cover. */
 const CYCLES = [

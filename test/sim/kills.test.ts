@@ -1,8 +1,8 @@
 // @module-tag slow
 import { expect, it } from 'vitest';
-import { GrantReader } from '../../src/keyspaces/strong/long-scripts/grants.ts';
 import { CommandCalls } from '../../src/scripting/scripts/command-calls.ts';
 import { DEFAULT_STRONG_FAULTS, DURABLE_STRONG_FAULTS, NO_FAULTS, simulateKills } from '../../src/sim/index.ts';
+import { GrantReader } from '../../src/strong/machine/requests/grants.ts';
 import { expectSomeSeed } from '../support/catching.ts';
 import { plant } from '../support/plant.ts';
 import { seedRange } from './seed-range.ts';

@@ -1,7 +1,6 @@
 // @module-tag heavy
 import { describe, expect, it } from 'vitest';
-import { ClockHand } from '../../src/keyspaces/eviction/clock-hand.ts';
-import { StateMachine } from '../../src/keyspaces/strong/state-machine/state-machine.ts';
+import { ClockHand } from '../../src/engine-host/clock-hand.ts';
 import { Session } from '../../src/node/sessions/session.ts';
 import type { EvictionPolicy } from '../../src/protocol/redis/eviction-policy.ts';
 import {
@@ -12,6 +11,7 @@ import {
   simulateLimits,
   type ViolationKind,
 } from '../../src/sim/index.ts';
+import { StateMachine } from '../../src/strong/machine/state-machine.ts';
 import { SharedState } from '../../src/types/dataset/shared-state.ts';
 import { expectSomeSeed } from '../support/catching.ts';
 import { SLOW } from '../support/long.ts';

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { Batcher } from '../../src/keyspaces/strong/requests/batcher.ts';
-import { EXPORT_SLOTS } from '../../src/keyspaces/strong/shards/shard-commands.ts';
-import { ownerOf, ROOT_SHARD } from '../../src/keyspaces/strong/shards/shard-map.ts';
 import { hashTagOf } from '../../src/protocol/redis/slots.ts';
 import { SimulatedClient } from '../../src/sim/simulated-client.ts';
 import { isResharding } from '../../src/sim/strong/shards/settled-shards.ts';
 import { leaderOf, newestMap } from '../../src/sim/strong/shards/shard-replicas.ts';
 import { VirtualWorld } from '../../src/sim/world/virtual-world.ts';
+import { EXPORT_SLOTS } from '../../src/strong/machine/shards/shard-commands.ts';
+import { ownerOf, ROOT_SHARD } from '../../src/strong/machine/shards/shard-map.ts';
+import { Batcher } from '../../src/strong/shard/requests/batcher.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 

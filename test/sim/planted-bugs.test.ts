@@ -1,14 +1,14 @@
 // @module-tag heavy
 import { describe, test } from 'vitest';
-import { AntiEntropy } from '../../src/keyspaces/leaderless/anti-entropy/anti-entropy.ts';
-import { BatchedReads } from '../../src/keyspaces/leaderless/coordinator/batched-reads.ts';
-import { Forwarder } from '../../src/keyspaces/leaderless/coordinator/forwarder.ts';
-import { ReadCoordinator } from '../../src/keyspaces/leaderless/coordinator/read-coordinator.ts';
-import { FallbackReplica } from '../../src/keyspaces/leaderless/hinted-handoff/fallback-replica.ts';
-import { SloppyQuorum } from '../../src/keyspaces/leaderless/hinted-handoff/sloppy-quorum.ts';
-import { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
-import { SlotMerges } from '../../src/keyspaces/leaderless/keyspace/slot-merges.ts';
-import { WriteQuorum } from '../../src/keyspaces/leaderless/keyspace/write-quorum.ts';
+import { AntiEntropy } from '../../src/dynamo/anti-entropy/anti-entropy.ts';
+import { BatchedReads } from '../../src/dynamo/coordinator/batched-reads.ts';
+import { Forwarder } from '../../src/dynamo/coordinator/forwarder.ts';
+import { ReadCoordinator } from '../../src/dynamo/coordinator/read-coordinator.ts';
+import { FallbackReplica } from '../../src/dynamo/hinted-handoff/fallback-replica.ts';
+import { SloppyQuorum } from '../../src/dynamo/hinted-handoff/sloppy-quorum.ts';
+import { Keyspace } from '../../src/dynamo/keyspace/keyspace.ts';
+import { SlotMerges } from '../../src/dynamo/keyspace/slot-merges.ts';
+import { WriteQuorum } from '../../src/dynamo/keyspace/write-quorum.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
 import { SlotAccounts } from '../../src/storage/hash-table/slot-accounts.ts';
 import { RecordDigests } from '../../src/storage/record-digests.ts';

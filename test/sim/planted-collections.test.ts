@@ -2,10 +2,10 @@
 import { describe, it } from 'vitest';
 import type { Blocking } from '../../src/commands/core/blocking.ts';
 import { BLPOP_COMMANDS } from '../../src/commands/lists/blpop.ts';
-import { REPLICAS_DIFFER, StateDigests } from '../../src/keyspaces/strong/state-machine/state-digests.ts';
 import { NO_FAULTS } from '../../src/sim/faults/fault-kinds.ts';
 import { PackedRecords } from '../../src/storage/hash-table/packed-records.ts';
 import { NEVER } from '../../src/storage/records/record.ts';
+import { REPLICAS_DIFFER, StateDigests } from '../../src/strong/member/state-digests.ts';
 import { Collections } from '../../src/types/collections/collections.ts';
 import type { List } from '../../src/types/collections/interfaces.ts';
 import { firstRootIn, isTree } from '../../src/types/collections/open-collection.ts';

@@ -1,9 +1,9 @@
 // @module-tag slow
 // @module-tag heavy
 import { describe, expect, test } from 'vitest';
-import { EarlierProcesses } from '../../src/keyspaces/earlier-processes.ts';
-import { WriteCoordinator } from '../../src/keyspaces/leaderless/coordinator/write-coordinator.ts';
-import { ForwardMessages } from '../../src/keyspaces/wire/forward-messages.ts';
+import { WriteCoordinator } from '../../src/dynamo/coordinator/write-coordinator.ts';
+import { ForwardMessages } from '../../src/dynamo/wire/forward-messages.ts';
+import { EarlierProcesses } from '../../src/records/earlier-processes.ts';
 import { DEFAULT_RATES, NO_FAULTS } from '../../src/sim/index.ts';
 import { CounterCodec } from '../../src/storage/records/counter-codec.ts';
 import { plant } from '../support/plant.ts';

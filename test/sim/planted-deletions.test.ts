@@ -1,12 +1,12 @@
 // @module-tag heavy
 import { describe, test } from 'vitest';
-import { Coordinator } from '../../src/keyspaces/leaderless/coordinator/coordinator.ts';
-import { ReadCoordinator } from '../../src/keyspaces/leaderless/coordinator/read-coordinator.ts';
-import { FallbackReplica } from '../../src/keyspaces/leaderless/hinted-handoff/fallback-replica.ts';
-import { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engine.ts';
-import { type BarrierDone, DeliveryBarrier } from '../../src/keyspaces/leaderless/tombstones/delivery-barrier.ts';
-import { TombstoneBatch } from '../../src/keyspaces/leaderless/tombstones/tombstone-batch.ts';
-import { collectTombstone, tombstonesFrom } from '../../src/keyspaces/leaderless/tombstones/tombstones.ts';
+import { Coordinator } from '../../src/dynamo/coordinator/coordinator.ts';
+import { ReadCoordinator } from '../../src/dynamo/coordinator/read-coordinator.ts';
+import { FallbackReplica } from '../../src/dynamo/hinted-handoff/fallback-replica.ts';
+import { LeaderlessEngine } from '../../src/dynamo/leaderless-engine.ts';
+import { type BarrierDone, DeliveryBarrier } from '../../src/dynamo/tombstones/delivery-barrier.ts';
+import { TombstoneBatch } from '../../src/dynamo/tombstones/tombstone-batch.ts';
+import { collectTombstone, tombstonesFrom } from '../../src/dynamo/tombstones/tombstones.ts';
 import { SLOT_COUNT } from '../../src/protocol/redis/slots.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
 import { RecordExpiry } from '../../src/storage/record-expiry.ts';

@@ -1,5 +1,5 @@
 import { describe, test } from 'vitest';
-import { Durability } from '../../src/keyspaces/durability.ts';
+import { Durability } from '../../src/engine-host/durability.ts';
 import { NodeStorage } from '../../src/node/persistence/node-storage.ts';
 import { SimulatedStore } from '../../src/sim/disk/simulated-store.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';

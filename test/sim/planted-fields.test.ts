@@ -1,19 +1,19 @@
 import { describe, test } from 'vitest';
-import { CollectionChanges } from '../../src/keyspaces/crdt/collection-changes.ts';
-import { CollectionDeleter } from '../../src/keyspaces/crdt/collection-deleter.ts';
-import { CrdtCollections } from '../../src/keyspaces/crdt/crdt-collections.ts';
-import { DeletedWrites } from '../../src/keyspaces/crdt/deletion-crdt.ts';
-import { valueOfExpiry } from '../../src/keyspaces/crdt/expiry-crdt.ts';
-import { FieldIndexer } from '../../src/keyspaces/crdt/field-indexer.ts';
-import type { FieldRecords, KeyState } from '../../src/keyspaces/crdt/field-records.ts';
+import { TombstoneBatch } from '../../src/dynamo/tombstones/tombstone-batch.ts';
+import { clientKeyOf, fieldKeyOf, isFieldKey } from '../../src/lib/field-key.ts';
+import { CollectionChanges } from '../../src/records/crdt/collection-changes.ts';
+import { CollectionDeleter } from '../../src/records/crdt/collection-deleter.ts';
+import { CrdtCollections } from '../../src/records/crdt/crdt-collections.ts';
+import { DeletedWrites } from '../../src/records/crdt/deletion-crdt.ts';
+import { valueOfExpiry } from '../../src/records/crdt/expiry-crdt.ts';
+import { FieldIndexer } from '../../src/records/crdt/field-indexer.ts';
+import type { FieldRecords, KeyState } from '../../src/records/crdt/field-records.ts';
 import {
   deletionOf,
   expiryChangeOf,
   expiryDeletionOf,
   type RecordChange,
-} from '../../src/keyspaces/crdt/record-changes.ts';
-import { TombstoneBatch } from '../../src/keyspaces/leaderless/tombstones/tombstone-batch.ts';
-import { clientKeyOf, fieldKeyOf, isFieldKey } from '../../src/lib/field-key.ts';
+} from '../../src/records/crdt/record-changes.ts';
 import { type FaultRates, NO_FAULTS, type SimulationOptions } from '../../src/sim/index.ts';
 import { NO_RECORD, RecordStore } from '../../src/storage/record-store.ts';
 import { DELETED, NEVER } from '../../src/storage/records/record.ts';

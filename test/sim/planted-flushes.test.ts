@@ -1,6 +1,6 @@
 import { describe, test } from 'vitest';
-import { LastFlush } from '../../src/keyspaces/leaderless/keyspace/last-flush.ts';
-import { ListedKeys } from '../../src/keyspaces/wire/key-messages.ts';
+import { LastFlush } from '../../src/dynamo/keyspace/last-flush.ts';
+import { ListedKeys } from '../../src/dynamo/wire/key-messages.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
 import { END_OF_KEYS } from '../../src/storage/operations/key-page.ts';
 import { NO_RECORD, RecordStore } from '../../src/storage/record-store.ts';

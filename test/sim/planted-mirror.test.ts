@@ -1,12 +1,12 @@
 // @module-tag slow
 // @module-tag heavy
 import { describe, test } from 'vitest';
-import { DigestCheck } from '../../src/keyspaces/mirror/digest-check.ts';
-import { MirrorDatabase } from '../../src/keyspaces/mirror/mirror-database.ts';
-import { MirrorKeyspace } from '../../src/keyspaces/mirror/mirror-keyspace.ts';
-import { ReplicaState } from '../../src/keyspaces/mirror/replica-state.ts';
-import { Stability } from '../../src/keyspaces/mirror/stability.ts';
 import { runAllSteps, type Steps } from '../../src/lib/steps.ts';
+import { DigestCheck } from '../../src/mirror/digest-check.ts';
+import { MirrorDatabase } from '../../src/mirror/mirror-database.ts';
+import { MirrorKeyspace } from '../../src/mirror/mirror-keyspace.ts';
+import { ReplicaState } from '../../src/mirror/replica-state.ts';
+import { Stability } from '../../src/mirror/stability.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
 import type { Digest } from '../../src/storage/merkle/contribution.ts';
 import { RecordDigests } from '../../src/storage/record-digests.ts';

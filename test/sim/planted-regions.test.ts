@@ -1,11 +1,11 @@
 // @module-tag slow
 import { describe, expect, test } from 'vitest';
 import { Peer } from '../../src/cluster/peers/peer.ts';
-import { ReadCoordinator } from '../../src/keyspaces/leaderless/coordinator/read-coordinator.ts';
-import { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
-import { Relay } from '../../src/keyspaces/leaderless/replica/relay.ts';
-import { Cluster } from '../../src/node/cluster.ts';
-import { TombstoneHorizon } from '../../src/node/tombstone-horizon.ts';
+import { ReadCoordinator } from '../../src/dynamo/coordinator/read-coordinator.ts';
+import { Keyspace } from '../../src/dynamo/keyspace/keyspace.ts';
+import { Relay } from '../../src/dynamo/replica/relay.ts';
+import { Cluster } from '../../src/node/cluster/cluster.ts';
+import { TombstoneHorizon } from '../../src/node/member/tombstone-horizon.ts';
 import { measureRegions, NO_FAULTS } from '../../src/sim/index.ts';
 import { missedTarget } from '../../src/sim/measurements/region-latency.ts';
 import { plant } from '../support/plant.ts';

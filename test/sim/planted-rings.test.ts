@@ -5,10 +5,10 @@ import type { Peer } from '../../src/cluster/peers/peer.ts';
 import { Placement } from '../../src/cluster/replica-placement/placement.ts';
 import { applyCommand } from '../../src/cluster/ring-changes/commands.ts';
 import { PlacementGroup } from '../../src/cluster/ring-changes/placement-group.ts';
-import { AntiEntropy } from '../../src/keyspaces/leaderless/anti-entropy/anti-entropy.ts';
-import { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
-import { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engine.ts';
-import { Replica } from '../../src/keyspaces/leaderless/replica/replica.ts';
+import { AntiEntropy } from '../../src/dynamo/anti-entropy/anti-entropy.ts';
+import { Keyspace } from '../../src/dynamo/keyspace/keyspace.ts';
+import { LeaderlessEngine } from '../../src/dynamo/leaderless-engine.ts';
+import { Replica } from '../../src/dynamo/replica/replica.ts';
 import { NO_FAULTS, type SimulationOptions } from '../../src/sim/index.ts';
 import { RecordStore } from '../../src/storage/record-store.ts';
 import { isLong } from '../support/long.ts';
@@ -39,7 +39,7 @@ const ONLY_CHURN: Partial<SimulationOptions> = {
 
 // Bugs of the Raft core alone (an unpersisted vote, an older term's entry committed by counting replicas) are planted
 // in test/raft/planted-bugs.test.ts. Accepting an old epoch does harm only together with several other faults, which
-// hardly ever coincide here: test/keyspaces/leaderless/ring-changes.test.ts has that schedule.
+// hardly ever coincide here: test/dynamo/ring-changes.test.ts has that schedule.
 describe('the simulator catches within 50 seeds', () => {
   test('a transfer that skips a slot', () => {
     const { mustTransfer } = Placement.prototype;

@@ -1,10 +1,10 @@
 // @module-tag heavy
 import { describe, test } from 'vitest';
 import { NO_STAMP, TICKS_PER_MS } from '../../src/cluster/clocks/hybrid-clock.ts';
-import { WriteQuorum } from '../../src/keyspaces/leaderless/keyspace/write-quorum.ts';
-import { LeaderlessSession } from '../../src/keyspaces/leaderless/sessions/leaderless-session.ts';
-import { SlotVectors } from '../../src/keyspaces/leaderless/sessions/slot-vectors.ts';
-import { SyncMarks } from '../../src/keyspaces/leaderless/sessions/sync-marks.ts';
+import { WriteQuorum } from '../../src/dynamo/keyspace/write-quorum.ts';
+import { LeaderlessSession } from '../../src/dynamo/sessions/leaderless-session.ts';
+import { SlotVectors } from '../../src/dynamo/sessions/slot-vectors.ts';
+import { SyncMarks } from '../../src/dynamo/sessions/sync-marks.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
 import { isFailure } from '../../src/storage/operations/outcome.ts';
 import { NO_ENTRIES } from '../../src/storage/records/slot-vector.ts';

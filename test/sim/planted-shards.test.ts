@@ -1,16 +1,16 @@
 // @module-tag heavy
 import { describe, it } from 'vitest';
-import { Redelivery } from '../../src/keyspaces/strong/blocked-clients/redelivery.ts';
-import { Group } from '../../src/keyspaces/strong/group/group.ts';
-import { Admission } from '../../src/keyspaces/strong/requests/admission.ts';
-import { RequestQueue } from '../../src/keyspaces/strong/requests/request-queue.ts';
-import { ADOPT_MAP, DROP_FOREIGN } from '../../src/keyspaces/strong/shards/shard-commands.ts';
-import { decodeMap, ROOT_SHARD, type ShardId } from '../../src/keyspaces/strong/shards/shard-map.ts';
-import { ShardSet } from '../../src/keyspaces/strong/shards/shard-set.ts';
-import { NOT_SERVED } from '../../src/keyspaces/strong/shards/shard-state.ts';
-import { SlotGuard } from '../../src/keyspaces/strong/shards/slot-guard.ts';
-import type { StrongRequest } from '../../src/keyspaces/strong-request.ts';
+import type { StrongRequest } from '../../src/engine-host/strong-request.ts';
 import { NO_FAULTS, simulateQueues } from '../../src/sim/index.ts';
+import { RequestQueue } from '../../src/strong/keyspace/request-queue.ts';
+import { ShardSet } from '../../src/strong/keyspace/shards/shard-set.ts';
+import { ADOPT_MAP, DROP_FOREIGN } from '../../src/strong/machine/shards/shard-commands.ts';
+import { decodeMap, ROOT_SHARD, type ShardId } from '../../src/strong/machine/shards/shard-map.ts';
+import { NOT_SERVED } from '../../src/strong/machine/shards/shard-state.ts';
+import { SlotGuard } from '../../src/strong/machine/shards/slot-guard.ts';
+import { Group } from '../../src/strong/member/group.ts';
+import { Redelivery } from '../../src/strong/shard/blocked-clients/redelivery.ts';
+import { Admission } from '../../src/strong/shard/requests/admission.ts';
 import { expectSomeSeed } from '../support/catching.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';

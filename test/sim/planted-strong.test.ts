@@ -1,7 +1,5 @@
 // @module-tag slow
 import { describe, it } from 'vitest';
-import { PendingWrites } from '../../src/keyspaces/strong/group/pending-writes.ts';
-import { REPLICAS_DIFFER } from '../../src/keyspaces/strong/state-machine/state-digests.ts';
 import { ForwardedCommands } from '../../src/raft/forwarded-commands.ts';
 import { Leader } from '../../src/raft/leader.ts';
 import { Lease } from '../../src/raft/lease.ts';
@@ -11,6 +9,8 @@ import { ReadIndex } from '../../src/raft/read-index.ts';
 import { Replication } from '../../src/raft/replication.ts';
 import { NO_FAULTS } from '../../src/sim/faults/fault-kinds.ts';
 import { LOCAL_READS } from '../../src/sim/strong/simulate-strong.ts';
+import { REPLICAS_DIFFER } from '../../src/strong/member/state-digests.ts';
+import { PendingWrites } from '../../src/strong/shard/pending-writes.ts';
 import { Databases } from '../../src/types/dataset/databases.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting-strong.ts';

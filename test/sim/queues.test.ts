@@ -1,7 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { Executor } from '../../src/commands/execution/executor.ts';
-import { WaitQueue } from '../../src/keyspaces/strong/blocked-clients/wait-queue.ts';
-import { LogClock } from '../../src/keyspaces/strong/group/log-clock.ts';
 import {
   DEFAULT_STRONG_FAULTS,
   DURABLE_STRONG_FAULTS,
@@ -11,6 +9,8 @@ import {
   type ViolationKind,
 } from '../../src/sim/index.ts';
 import { type BlobRef, Blobs } from '../../src/storage/allocator/blobs.ts';
+import { LogClock } from '../../src/strong/member/log-clock.ts';
+import { WaitQueue } from '../../src/strong/shard/blocked-clients/wait-queue.ts';
 import type { LogTime } from '../../src/types/dataset/execution-context.ts';
 import { expectSomeSeed } from '../support/catching.ts';
 import { SLOW } from '../support/long.ts';

@@ -1,6 +1,6 @@
 // @module-tag slow
 import { expect, test } from 'vitest';
-import { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
+import { Keyspace } from '../../src/dynamo/keyspace/keyspace.ts';
 import { plant } from '../support/plant.ts';
 import { expectSound, STEADY } from './seeds.ts';
 

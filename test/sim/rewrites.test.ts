@@ -1,7 +1,6 @@
 // @module-tag slow
 // @module-tag heavy
 import { expect, test } from 'vitest';
-import { DEFAULT_LOG_LIMITS } from '../../src/keyspaces/strong/group/log-limits.ts';
 import { StoreRepair } from '../../src/node/persistence/store-repair.ts';
 import { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
 import { SimulatedDrive } from '../../src/sim/disk/simulated-drive.ts';
@@ -14,6 +13,7 @@ import {
   simulateStrong,
 } from '../../src/sim/strong/simulate-strong.ts';
 import { RecordStore } from '../../src/storage/record-store.ts';
+import { DEFAULT_LOG_LIMITS } from '../../src/strong/member/log-limits.ts';
 import { expectSomeSeed } from '../support/catching.ts';
 import { plant } from '../support/plant.ts';
 import { seedRange } from './seed-range.ts';

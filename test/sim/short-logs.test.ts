@@ -1,8 +1,8 @@
 // @module-tag slow
 import { beforeEach, expect, test, vi } from 'vitest';
-import { DEFAULT_LOG_LIMITS } from '../../src/keyspaces/strong/group/log-limits.ts';
 import { SpilledLog } from '../../src/raft/host/spilled-log.ts';
 import { DURABLE_STRONG_FAULTS, formatStrongReport, simulateStrong } from '../../src/sim/strong/simulate-strong.ts';
+import { DEFAULT_LOG_LIMITS } from '../../src/strong/member/log-limits.ts';
 import { plant } from '../support/plant.ts';
 import { seedRange } from './seed-range.ts';
 

@@ -1,5 +1,5 @@
 import { Actors } from '../../src/cluster/clocks/actors.ts';
-import { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engine.ts';
+import { LeaderlessEngine } from '../../src/dynamo/leaderless-engine.ts';
 import type { SimKey } from '../../src/sim/checkers/stored-key.ts';
 import type { SimProcess } from '../../src/sim/world/sim-process.ts';
 import { RecordStore } from '../../src/storage/record-store.ts';

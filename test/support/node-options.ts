@@ -1,4 +1,4 @@
-import { defaultNodeOptions, type NodeOptions } from '../../src/node/node-options.ts';
+import { defaultNodeOptions, type NodeOptions } from '../../src/node/options/node-options.ts';
 
 /** A node of a test, at an address of its own, with the limits of the default configuration. */
 export function nodeOptions(

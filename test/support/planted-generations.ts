@@ -1,5 +1,5 @@
-import { ReplicaExchange } from '../../src/keyspaces/leaderless/anti-entropy/replica-exchange.ts';
-import { Stability } from '../../src/keyspaces/mirror/stability.ts';
+import { ReplicaExchange } from '../../src/dynamo/anti-entropy/replica-exchange.ts';
+import { Stability } from '../../src/mirror/stability.ts';
 import { RecordStore } from '../../src/storage/record-store.ts';
 import { begunAfter, recordOf, stateOf } from '../../src/storage/records/generations.ts';
 import { RecordMerger } from '../../src/storage/records/record-merger.ts';

@@ -2,9 +2,9 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../src/cluster/clocks/actors.ts';
 import { LUA_MODULE } from '../../src/io/package/lua-module.ts';
-import type { StateMachine } from '../../src/keyspaces/strong/state-machine/state-machine.ts';
+import type { StateMachine } from '../../src/strong/machine/state-machine.ts';
 import { times } from '../commands/modules/module-replica.ts';
-import { requestOf, testMachine } from '../keyspaces/strong/test-machine.ts';
+import { requestOf, testMachine } from '../strong/test-machine.ts';
 import { extractRelease } from './old-program.ts';
 
 const OLD_PROGRAM = extractRelease('0.6.0');

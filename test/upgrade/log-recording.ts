@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
-import { STEPS_PER_GRANT } from '../../src/keyspaces/strong/long-scripts/grants.ts';
+import { STEPS_PER_GRANT } from '../../src/strong/machine/requests/grants.ts';
 
 /** A log entry, and what a release made of it. */
 export interface RecordedEntry {
@@ -21,12 +21,12 @@ export interface EntryOutcome {
 
 /** Gzipped JSON, by log version. From version 3 on, they include a log at the limits of memory, scripts and replies. */
 export const RECORDINGS = {
-  1: new URL('../keyspaces/strong/logs-0.5.0-version-1.json.gz', import.meta.url),
-  2: new URL('../keyspaces/strong/logs-0.3.0.json.gz', import.meta.url),
-  3: new URL('../keyspaces/strong/logs-0.4.0.json.gz', import.meta.url),
-  4: new URL('../keyspaces/strong/logs-0.5.0.json.gz', import.meta.url),
-  5: new URL('../keyspaces/strong/logs-0.6.0.json.gz', import.meta.url),
-  7: new URL('../keyspaces/strong/logs-0.8.0.json.gz', import.meta.url),
+  1: new URL('../strong/logs-0.5.0-version-1.json.gz', import.meta.url),
+  2: new URL('../strong/logs-0.3.0.json.gz', import.meta.url),
+  3: new URL('../strong/logs-0.4.0.json.gz', import.meta.url),
+  4: new URL('../strong/logs-0.5.0.json.gz', import.meta.url),
+  5: new URL('../strong/logs-0.6.0.json.gz', import.meta.url),
+  7: new URL('../strong/logs-0.8.0.json.gz', import.meta.url),
 };
 
 /** A list of logs, each of which starts from an empty replica. */

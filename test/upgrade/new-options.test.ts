@@ -1,11 +1,11 @@
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { TABLE } from '../../src/commands/execution/command-lookup.ts';
-import { decodeBatch, encodeBatch } from '../../src/keyspaces/strong/requests/batch.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
 import { ScriptRunner } from '../../src/scripting/scripts/script-runner.ts';
+import { decodeBatch, encodeBatch } from '../../src/strong/machine/requests/batch.ts';
 import { redis88Commands } from '../compatibility/redis-8.8-commands.ts';
-import { requestOf, testMachine } from '../keyspaces/strong/test-machine.ts';
+import { requestOf, testMachine } from '../strong/test-machine.ts';
 import { applyAndObserve } from './log-recording.ts';
 import { extractRelease } from './old-program.ts';
 

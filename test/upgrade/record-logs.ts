@@ -1,5 +1,5 @@
 /**
- * Records a log that `test/keyspaces/strong/log-replay.test.ts` replays: `node test/upgrade/record-logs.ts`.
+ * Records a log that `test/strong/log-replay.test.ts` replays: `node test/upgrade/record-logs.ts`.
  *
  * The release applies the entries of the previous recording in its own log version, and then the commands that it has
  * added. Earlier recordings never change.
@@ -7,7 +7,7 @@
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import type { Batch } from '../../src/keyspaces/strong/requests/batch.ts';
+import type { Batch } from '../../src/strong/machine/requests/batch.ts';
 import { ADDED_LOGS, type Commands } from './added-commands.ts';
 import { applyAndObserve, RECORDINGS, type RecordedEntry, readRecording } from './log-recording.ts';
 import { extractRelease } from './old-program.ts';

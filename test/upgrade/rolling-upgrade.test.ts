@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };
-import type { Overview } from '../../src/node/console/views.ts';
+import type { Overview } from '../../src/node/reporting/views.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { nodesSeenBy } from '../e2e/test-cluster.ts';
 import { isLong } from '../support/long.ts';

@@ -1,9 +1,9 @@
-import type { Endpoint } from '../../io/redis-client/endpoint.ts';
-import { endpointOf, type NodeEntry } from '../../io/redis-client/node-list.ts';
-import { callNode } from '../../io/redis-client/resp-client.ts';
-import { listAllShards, type ShardList } from '../../io/redis-client/shard-list.ts';
 import { sum } from '../../lib/sum.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
+import type { Endpoint } from '../../tools/redis-client/endpoint.ts';
+import { endpointOf, type NodeEntry } from '../../tools/redis-client/node-list.ts';
+import { callNode } from '../../tools/redis-client/resp-client.ts';
+import { listAllShards, type ShardList } from '../../tools/redis-client/shard-list.ts';
 import { findHomelessShard } from './shard-report.ts';
 
 /** One node's part of a keyspace. */

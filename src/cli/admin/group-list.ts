@@ -1,5 +1,5 @@
-import type { Endpoint } from '../../io/redis-client/endpoint.ts';
-import { callNode, fieldOf, type Reply } from '../../io/redis-client/resp-client.ts';
+import type { Endpoint } from '../../tools/redis-client/endpoint.ts';
+import { callNode, fieldOf, type Reply } from '../../tools/redis-client/resp-client.ts';
 
 /** A Raft group, from `COTERIE GROUPS`. */
 export interface GroupEntry {

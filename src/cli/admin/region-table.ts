@@ -1,5 +1,5 @@
-import type { NodeEntry } from '../../io/redis-client/node-list.ts';
 import { type RemoteMember, type RemoteRegion, remoteRegionsOf } from '../../lib/remote-regions.ts';
+import type { NodeEntry } from '../../tools/redis-client/node-list.ts';
 import { formatTable } from '../table.ts';
 
 const COLUMNS = [

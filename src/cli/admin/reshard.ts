@@ -2,13 +2,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Command, InvalidArgumentError } from 'commander';
 import { Failure } from '../../io/process/failure.ts';
 import type { Shell } from '../../io/process/shell.ts';
-import type { Endpoint } from '../../io/redis-client/endpoint.ts';
-import { endpointOf, listNodes, noResponse } from '../../io/redis-client/node-list.ts';
-import { callNode } from '../../io/redis-client/resp-client.ts';
-import { listShards, progressOf } from '../../io/redis-client/shard-list.ts';
-import { errorCodeOf } from '../../io/redis-client/transient-errors.ts';
 import { sum } from '../../lib/sum.ts';
 import { MAX_DB, MAX_SHARDS } from '../../protocol/redis/databases.ts';
+import type { Endpoint } from '../../tools/redis-client/endpoint.ts';
+import { endpointOf, listNodes, noResponse } from '../../tools/redis-client/node-list.ts';
+import { callNode } from '../../tools/redis-client/resp-client.ts';
+import { listShards, progressOf } from '../../tools/redis-client/shard-list.ts';
+import { errorCodeOf } from '../../tools/redis-client/transient-errors.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from '../node-address.ts';
 import { formatShards } from './shard-report.ts';
 

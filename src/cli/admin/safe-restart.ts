@@ -5,8 +5,14 @@
 // running, and voting, until its preStop hook returns.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Endpoint } from '../../io/redis-client/endpoint.ts';
-import { endpointOf, listNodes, type NodeEntry, placementFaultOf, statusOf } from '../../io/redis-client/node-list.ts';
+import type { Endpoint } from '../../tools/redis-client/endpoint.ts';
+import {
+  endpointOf,
+  listNodes,
+  type NodeEntry,
+  placementFaultOf,
+  statusOf,
+} from '../../tools/redis-client/node-list.ts';
 import { type GroupEntry, listGroups } from './group-list.ts';
 
 const TIMEOUT_MS = 5_000;

@@ -1,11 +1,6 @@
-import type { Endpoint } from '../../io/redis-client/endpoint.ts';
-import { listAllShards, progressOf, type ShardList } from '../../io/redis-client/shard-list.ts';
-import {
-  findUnplaced,
-  type PlanCluster,
-  type PlanShard,
-  planVoters,
-} from '../../keyspaces/strong/shards/voter-plan.ts';
+import { findUnplaced, type PlanCluster, type PlanShard, planVoters } from '../../strong/keyspace/shards/voter-plan.ts';
+import type { Endpoint } from '../../tools/redis-client/endpoint.ts';
+import { listAllShards, progressOf, type ShardList } from '../../tools/redis-client/shard-list.ts';
 import { formatTable } from '../table.ts';
 
 /** A member of the region that is to shrink. */

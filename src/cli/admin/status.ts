@@ -2,7 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Command, InvalidArgumentError } from 'commander';
 import { Failure } from '../../io/process/failure.ts';
 import type { Shell } from '../../io/process/shell.ts';
-import type { Endpoint } from '../../io/redis-client/endpoint.ts';
+import { NO_MEMBER } from '../../io/startup/readiness-rule.ts';
+import { formatAddress } from '../../lib/ports/outbox.ts';
+import type { Endpoint } from '../../tools/redis-client/endpoint.ts';
 import {
   listNodes,
   movesOf,
@@ -10,9 +12,7 @@ import {
   noResponse,
   placementFaultOf,
   statusOf,
-} from '../../io/redis-client/node-list.ts';
-import { NO_MEMBER } from '../../io/startup/readiness-rule.ts';
-import { formatAddress } from '../../lib/ports/outbox.ts';
+} from '../../tools/redis-client/node-list.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from '../node-address.ts';
 import { whyKeysAreUnavailable, whyNotServing } from '../serving.ts';
 import { formatTable } from '../table.ts';

@@ -7,11 +7,11 @@ import { keyOf, type ParsedLine } from '../../config/redis/directive-syntax.ts';
 import { aclLineOf, serverConfig } from '../../config/redis/server-config.ts';
 import { translate } from '../../config/redis/translate.ts';
 import type { Translation } from '../../config/redis/translation.ts';
-import { readServerState } from '../../io/dump-files/server-state.ts';
 import { Failure } from '../../io/process/failure.ts';
 import { thisMachine } from '../../io/process/machine.ts';
 import type { Shell } from '../../io/process/shell.ts';
 import { busSecretOf } from '../../io/startup/bus-secret.ts';
+import { readServerState } from '../../tools/dump-files/server-state.ts';
 import { readSettingsFile } from '../load-config.ts';
 import { renamesOf } from './renames.ts';
 

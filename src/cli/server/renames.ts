@@ -1,4 +1,4 @@
-import { CommandRenames, foldName, MAX_NAME_BYTES } from '../../commands/core/command-renames.ts';
+import { CommandRenames, foldName, MAX_NAME_BYTES } from '../../commands/syntax/command-renames.ts';
 import type { Directive } from '../../config/redis/directive-syntax.ts';
 import { isAbsentCommand } from '../../protocol/redis/absent-names.ts';
 

@@ -2,9 +2,9 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { explainingErrors } from '../../io/archive/archive.ts';
 import { Failure } from '../../io/process/failure.ts';
 import type { Shell } from '../../io/process/shell.ts';
-import { listArchive } from '../../io/transfer/list-archive.ts';
-import { markPoint, unmarkPoint } from '../../io/transfer/restore-points.ts';
 import { IDENTIFIER, IDENTIFIER_RULE } from '../../lib/identifier.ts';
+import { listArchive } from '../../tools/list-archive.ts';
+import { markPoint, unmarkPoint } from '../../tools/restore-points.ts';
 import { parseMoment } from './moment.ts';
 
 interface Options {

@@ -1,8 +1,8 @@
 import { Command } from 'commander';
 import { Failure } from '../../io/process/failure.ts';
 import type { Shell } from '../../io/process/shell.ts';
-import { requestBackup } from '../../io/transfer/request-backup.ts';
 import { IDENTIFIER, IDENTIFIER_RULE } from '../../lib/identifier.ts';
+import { requestBackup } from '../../tools/request-backup.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from '../node-address.ts';
 
 interface Options extends NodeOptions {

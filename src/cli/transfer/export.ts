@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import type { Shell } from '../../io/process/shell.ts';
-import { parseDatabaseMap } from '../../io/transfer/database-map.ts';
-import { exportCluster } from '../../io/transfer/export.ts';
+import { parseDatabaseMap } from '../../tools/database-map.ts';
+import { exportCluster } from '../../tools/export.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from '../node-address.ts';
 import { addTlsOptions } from '../tls-options.ts';
 import { isRedisUrl, parseRedisUrl, type RedisTlsOptions } from './redis-url.ts';

@@ -1,7 +1,7 @@
 import { parseHost } from '../../config/address.ts';
 import { Failure } from '../../io/process/failure.ts';
 import type { Shell } from '../../io/process/shell.ts';
-import type { RedisUrl } from '../../io/redis-client/resp-client.ts';
+import type { RedisUrl } from '../../tools/redis-client/resp-client.ts';
 import { anyTlsOption, readTlsOptions, type TlsOptions } from '../tls-options.ts';
 
 const DEFAULT_PORT = 6379;

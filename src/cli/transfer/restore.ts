@@ -1,12 +1,12 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { MAX_PATTERN_BYTES } from '../../commands/core/glob.ts';
+import { MAX_PATTERN_BYTES } from '../../commands/syntax/glob.ts';
 import { explainingErrors } from '../../io/archive/archive.ts';
 import { Failure } from '../../io/process/failure.ts';
 import type { Shell } from '../../io/process/shell.ts';
-import { type RestoreOptions, restoreBackups } from '../../io/transfer/restore/restore-backups.ts';
-import { type MomentOptions, restoreMoment } from '../../io/transfer/restore/restore-moment.ts';
-import { momentOfPoint } from '../../io/transfer/restore-points.ts';
 import { MAX_DB } from '../../protocol/redis/databases.ts';
+import { type RestoreOptions, restoreBackups } from '../../tools/restore/restore-backups.ts';
+import { type MomentOptions, restoreMoment } from '../../tools/restore/restore-moment.ts';
+import { momentOfPoint } from '../../tools/restore-points.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from '../node-address.ts';
 import { parseMoment } from './moment.ts';
 

@@ -1,8 +1,8 @@
 import { editDistance } from '../../config/nearest.ts';
 import { noteOnInvisible } from '../../lib/invisible-characters.ts';
-import type { CommandCatalog } from '../core/description.ts';
-import { UserRules } from './user-rules.ts';
-import { DEFAULT_USER, type User, usernameError } from './users.ts';
+import { UserRules } from '../permissions/user-rules.ts';
+import { DEFAULT_USER, type User, usernameError } from '../permissions/users.ts';
+import type { CommandCatalog } from '../syntax/description.ts';
 
 /** A rule with a prefix, in ASCII. Any other token may be a password that lacks its `>`, or the space before it. */
 const SAFE_TO_ECHO = /^([-+~%&]|db=)[!-;=?-~]*$/;

@@ -1,17 +1,17 @@
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
-import { isKeyword, keywordIn, parseName } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
-import { echo, NOT_AN_INTEGER, quote, wrongArity, wrongSubcommandCall } from '../core/errors.ts';
 import { writeLatin1, writeTexts } from '../core/replies.ts';
-import { CATEGORIES, categoriesOf, listedNameOf } from '../server/command-details.ts';
-import type { ClientsPort } from '../server-interfaces/clients.ts';
+import { textOf } from '../permissions/denial.ts';
+import type { Selector } from '../permissions/selector.ts';
+import type { AclLogEntry } from '../permissions/users.ts';
+import type { ClientsPort } from '../ports/clients.ts';
+import { isKeyword, keywordIn, parseName } from '../syntax/arguments.ts';
+import { CATEGORIES, categoriesOf, listedNameOf } from '../syntax/command-details.ts';
+import { echo, NOT_AN_INTEGER, quote, wrongArity, wrongSubcommandCall } from '../syntax/errors.ts';
 import { shownLineOf } from './acl-file.ts';
-import { textOf } from './denial.ts';
-import type { Selector } from './selector.ts';
 import { USER_CHANGES } from './setuser.ts';
-import type { AclLogEntry } from './users.ts';
 
 const ANY_USER_DEFAULTS = { ...ADMIN_DEFAULTS, flags: ['noscript', 'loading', 'stale'] } as const;
 const ALL_USERS_DEFAULTS = { ...ADMIN_DEFAULTS, arity: 2 } as const;

@@ -1,9 +1,9 @@
-import { clientLine } from '../connection/client-line.ts';
+import { clientLine } from '../core/client-line.ts';
 import type { CommandContext } from '../core/context.ts';
 import type { RegisteredCommand } from '../core/registered-command.ts';
-import type { ClientsPort } from '../server-interfaces/clients.ts';
-import { textOf } from './denial.ts';
-import type { AclLogEvent } from './users.ts';
+import { textOf } from '../permissions/denial.ts';
+import type { AclLogEvent } from '../permissions/users.ts';
+import type { ClientsPort } from '../ports/clients.ts';
 
 type Client = Pick<CommandContext<ClientsPort>, 'connection' | 'server' | 'isInExec'>;
 

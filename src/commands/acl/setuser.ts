@@ -1,10 +1,10 @@
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
-import { parseName } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
-import type { ClientsPort } from '../server-interfaces/clients.ts';
-import { MAX_RULE_BYTES, TOO_MANY_RULES, UserRules } from './user-rules.ts';
-import { DEFAULT_USER, type Users, usernameError } from './users.ts';
+import { MAX_RULE_BYTES, TOO_MANY_RULES, UserRules } from '../permissions/user-rules.ts';
+import { DEFAULT_USER, type Users, usernameError } from '../permissions/users.ts';
+import type { ClientsPort } from '../ports/clients.ts';
+import { parseName } from '../syntax/arguments.ts';
 
 const CHANGE_DEFAULTS = { ...ADMIN_DEFAULTS, isBarrier: true } as const;
 

@@ -1,9 +1,9 @@
 import { bitsInBytes, indexOfOther } from '../../lib/bits.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { LongRead } from '../../types/dataset/dataset-keys.ts';
-import { isKeyword } from '../core/arguments.ts';
 import type { KeyCommand } from '../core/command.ts';
-import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
+import { isKeyword } from '../syntax/arguments.ts';
+import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../syntax/errors.ts';
 import { BITMAP_DEFAULTS, BYTES_PER_STEP, bitAt, byteOfBit } from './bitmap-command.ts';
 
 /** A half-open range of bits; empty if `to <= from`. */

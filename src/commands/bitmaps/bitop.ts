@@ -3,12 +3,12 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { requireString } from '../../types/dataset/require-memory.ts';
-import { keywordIn } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import type { KeyPositions } from '../core/description.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
+import { keywordIn } from '../syntax/arguments.ts';
+import type { KeyPositions } from '../syntax/description.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import { BITMAP_DEFAULTS, BYTES_PER_STEP, stringAt } from './bitmap-command.ts';
 
 const FROM_SECOND: KeyPositions = { first: 2, last: -1, step: 1 };

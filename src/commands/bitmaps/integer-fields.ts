@@ -1,6 +1,6 @@
 import { MAX_INTEGER_BYTES, parseExactInt64, parseInteger } from '../../protocol/resp/int64.ts';
-import { isKeyword, keywordIn } from '../core/arguments.ts';
-import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
+import { isKeyword, keywordIn } from '../syntax/arguments.ts';
+import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../syntax/errors.ts';
 import { byteOfBit, NOT_A_BIT_OFFSET, parseBitOffset } from './bitmap-command.ts';
 
 /** A big-endian integer of up to 64 bits at any bit offset of a string. */

@@ -7,11 +7,11 @@ import { BLOOM_TYPE_NAME, BloomFilter, MAX_ITEM_BYTES } from '../../types/bloom/
 import { MAX_EXPANSION, newHeader, TOO_LARGE } from '../../types/bloom/header.ts';
 import { CHANGE_BYTES } from '../../types/dataset/disk-quota.ts';
 import { type Meter, VALUE_UNITS } from '../../types/dataset/meter.ts';
-import { integerOf, keywordIn, MAX_TEXT_BYTES } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
-import { metered } from '../modules/metered.ts';
+import { metered } from '../core/metered.ts';
+import { integerOf, keywordIn, MAX_TEXT_BYTES } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR, wrongArity } from '../syntax/errors.ts';
 import { BLOOM_READ, BLOOM_WRITE, NOT_FOUND } from './bloom-command.ts';
 
 /** How to create a filter that is missing. */

@@ -13,7 +13,7 @@ import {
   totalOf,
 } from '../../types/bloom/header.ts';
 import { VALUE_UNITS } from '../../types/dataset/meter.ts';
-import type { ModuleType } from '../modules/module-type.ts';
+import type { ModuleType } from '../core/module-type.ts';
 import { ADD_EXISTS_COMMANDS } from './add-exists.ts';
 import { HEADER_CURSOR, INFO_SCANDUMP_COMMANDS } from './info-scandump.ts';
 

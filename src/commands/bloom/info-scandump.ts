@@ -3,12 +3,12 @@ import { CommandError } from '../../protocol/resp/command-error.ts';
 import { BloomFilter } from '../../types/bloom/bloom-filter.ts';
 import { BAD_DATA, encodeHeader, type Header, isScaling, parseHeader, totalOf } from '../../types/bloom/header.ts';
 import { Meter } from '../../types/dataset/meter.ts';
-import { integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { wrongArity } from '../core/errors.ts';
+import { metered } from '../core/metered.ts';
 import { writeTexts } from '../core/replies.ts';
-import { writeData } from '../core/reply-map.ts';
-import { metered } from '../modules/metered.ts';
+import { integerOf, isKeyword } from '../syntax/arguments.ts';
+import { wrongArity } from '../syntax/errors.ts';
+import { writeData } from '../syntax/reply-map.ts';
 import { BLOOM_READ, BLOOM_WRITE, existingFilter } from './bloom-command.ts';
 
 const READS_HEADER = {

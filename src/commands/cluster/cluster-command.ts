@@ -1,10 +1,10 @@
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
-import type { ClusterPort, ClusterViewPort } from '../server-interfaces/cluster.ts';
-import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
-import type { ReplicationPort } from '../server-interfaces/replication.ts';
-import type { SettingsPort } from '../server-interfaces/settings.ts';
-import type { StoragePort } from '../server-interfaces/storage.ts';
+import type { ClusterPort, ClusterViewPort } from '../ports/cluster.ts';
+import type { KeyspacesPort } from '../ports/keyspaces.ts';
+import type { ReplicationPort } from '../ports/replication.ts';
+import type { SettingsPort } from '../ports/settings.ts';
+import type { StoragePort } from '../ports/storage.ts';
 
 type Ports = ClusterPort & ClusterViewPort & KeyspacesPort & ReplicationPort & SettingsPort & StoragePort;
 

@@ -3,8 +3,8 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
-import { wrongArity } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';
+import { wrongArity } from '../syntax/errors.ts';
 import { CLUSTER_DEFAULTS, type ClusterCommand, type ClusterContext } from './cluster-command.ts';
 
 const SETUP_DEFAULTS = {

@@ -1,6 +1,6 @@
 import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
-import { type ReplyFields, writeData } from '../core/reply-map.ts';
-import type { ClusterView, ServerNode, ServerSlotRange } from '../server-interfaces/cluster.ts';
+import type { ClusterView, ServerNode, ServerSlotRange } from '../ports/cluster.ts';
+import { type ReplyFields, writeData } from '../syntax/reply-map.ts';
 
 /**
  * The slot map for `CLUSTER SLOTS` and `CLUSTER SHARDS`. It is exact: for each slot it has the live replicas of the

@@ -1,12 +1,12 @@
 import { keyspaceWith } from '../../protocol/redis/databases.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { countSlots, SLOT_COUNT, type SlotRange, slotOf } from '../../protocol/redis/slots.ts';
-import { truncatedText } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
-import { LOADING, notBootstrapped, quote } from '../core/errors.ts';
-import { writeData } from '../core/reply-map.ts';
-import { tuningOf } from '../server/redis-tunables.ts';
+import { tuningOf } from '../core/redis-tunables.ts';
+import { truncatedText } from '../syntax/arguments.ts';
+import { LOADING, notBootstrapped, quote } from '../syntax/errors.ts';
+import { writeData } from '../syntax/reply-map.ts';
 import { CLUSTER_DEFAULTS, type ClusterCommand, type ClusterContext } from './cluster-command.ts';
 import { nodeLines } from './cluster-nodes.ts';
 import { SETUP_SUBCOMMANDS } from './cluster-setup.ts';

@@ -2,8 +2,8 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { type ScanPosition, scanPositionOf, slotAt } from '../../storage/operations/key-page.ts';
-import { NOT_AN_INTEGER, notBootstrapped } from '../core/errors.ts';
-import { writeData } from '../core/reply-map.ts';
+import { NOT_AN_INTEGER, notBootstrapped } from '../syntax/errors.ts';
+import { writeData } from '../syntax/reply-map.ts';
 import { CLUSTER_DEFAULTS, type ClusterCommand, type ClusterContext } from './cluster-command.ts';
 
 /** Keys examined per event-loop iteration. */

@@ -1,7 +1,7 @@
 import type { CommandContext } from '../core/context.ts';
-import { READ_ONLY } from '../core/errors.ts';
 import type { RegisteredCommand } from '../core/registered-command.ts';
-import type { ClusterViewPort } from '../server-interfaces/cluster.ts';
+import type { ClusterViewPort } from '../ports/cluster.ts';
+import { READ_ONLY } from '../syntax/errors.ts';
 
 /** The error with which a Redis Cluster would turn the command away; undefined if this node runs it. */
 export function redirectionOf(

@@ -1,6 +1,6 @@
 import { sum } from '../../lib/sum.ts';
 import { keyspaceWith } from '../../protocol/redis/databases.ts';
-import type { ClusterEndpoint, ServerNode } from '../server-interfaces/cluster.ts';
+import type { ClusterEndpoint, ServerNode } from '../ports/cluster.ts';
 import type { ClusterContext } from './cluster-command.ts';
 import { rangesInRegionOf, type ServedRange, servedRanges } from './cluster-slots.ts';
 

@@ -1,11 +1,11 @@
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
-import type { Users } from '../acl/users.ts';
-import { isKeyword, parseName } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
-import { NOT_AN_INTEGER, quote, SYNTAX_ERROR, wrongSubcommandCall } from '../core/errors.ts';
-import type { ClientFilter, ClientsPort } from '../server-interfaces/clients.ts';
+import type { Users } from '../permissions/users.ts';
+import type { ClientFilter, ClientsPort } from '../ports/clients.ts';
+import { isKeyword, parseName } from '../syntax/arguments.ts';
+import { NOT_AN_INTEGER, quote, SYNTAX_ERROR, wrongSubcommandCall } from '../syntax/errors.ts';
 import { CLIENT_ADMIN_DEFAULTS } from './client-command.ts';
 import { matchesFilter, parseClientType } from './client-queries.ts';
 import { replyWithSum } from './cluster-wide-replies.ts';

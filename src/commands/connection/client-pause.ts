@@ -1,9 +1,9 @@
-import { isKeyword } from '../core/arguments.ts';
 import { parseTimeout } from '../core/blocking.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
-import { wrongSubcommandCall } from '../core/errors.ts';
-import type { ClientsPort } from '../server-interfaces/clients.ts';
+import type { ClientsPort } from '../ports/clients.ts';
+import { isKeyword } from '../syntax/arguments.ts';
+import { wrongSubcommandCall } from '../syntax/errors.ts';
 import { CLIENT_ADMIN_DEFAULTS } from './client-command.ts';
 
 export const PAUSE: ConnectionCommand<ClientsPort> = {

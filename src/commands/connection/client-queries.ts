@@ -1,15 +1,15 @@
-import { isKeyword, keywordIn } from '../core/arguments.ts';
-import type { Connection } from '../core/connection.ts';
-import { matchesGlobExactly } from '../core/glob.ts';
-import type { ServerBase } from '../core/server.ts';
+import { clientLine } from '../core/client-line.ts';
 import {
   CLIENT_TYPES,
   type ClientFilter,
   type ClientQuery,
   type ClientsPort,
   type ClientType,
-} from '../server-interfaces/clients.ts';
-import { clientLine } from './client-line.ts';
+} from '../ports/clients.ts';
+import type { Connection } from '../ports/connection.ts';
+import type { ServerBase } from '../ports/server.ts';
+import { isKeyword, keywordIn } from '../syntax/arguments.ts';
+import { matchesGlobExactly } from '../syntax/glob.ts';
 
 /** One node's full response. Texts are produced lazily; undefined marks an item that did not match. */
 export type LocalResponse = { readonly counts: readonly number[] } | { readonly texts: Iterable<string | undefined> };

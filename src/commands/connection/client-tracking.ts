@@ -1,13 +1,13 @@
 import { CommandError, replyingErrors } from '../../protocol/resp/command-error.ts';
-import { integerOf, isKeyword, keywordIn } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
-import type { TrackingOptions, TrackingState } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
-import { notBootstrapped, SYNTAX_ERROR } from '../core/errors.ts';
-import { MAX_PATTERN_BYTES } from '../core/glob.ts';
 import { replyOutcome, writeLatin1, writeTexts } from '../core/replies.ts';
-import type { ClientsPort, Tracking } from '../server-interfaces/clients.ts';
-import type { ClusterPort } from '../server-interfaces/cluster.ts';
+import type { ClientsPort, Tracking } from '../ports/clients.ts';
+import type { ClusterPort } from '../ports/cluster.ts';
+import type { TrackingOptions, TrackingState } from '../ports/connection.ts';
+import { integerOf, isKeyword, keywordIn } from '../syntax/arguments.ts';
+import { notBootstrapped, SYNTAX_ERROR } from '../syntax/errors.ts';
+import { MAX_PATTERN_BYTES } from '../syntax/glob.ts';
 import { CLIENT_DEFAULTS } from './client-command.ts';
 
 const MAX_PREFIXES = 1_000;

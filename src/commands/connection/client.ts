@@ -1,13 +1,13 @@
 import { parseInteger } from '../../protocol/resp/int64.ts';
-import { isKeyword } from '../core/arguments.ts';
+import { attributeError, CLIENT_NAMES, clientLine, idIn } from '../core/client-line.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
-import { quote, SYNTAX_ERROR } from '../core/errors.ts';
-import { type ClientFilter, type ClientsPort, MAX_IDS } from '../server-interfaces/clients.ts';
+import { type ClientFilter, type ClientsPort, MAX_IDS } from '../ports/clients.ts';
+import { isKeyword } from '../syntax/arguments.ts';
+import { quote, SYNTAX_ERROR } from '../syntax/errors.ts';
 import { CLIENT_ADMIN_DEFAULTS, CLIENT_DEFAULTS } from './client-command.ts';
 import { KILL, UNBLOCK } from './client-kill.ts';
-import { attributeError, CLIENT_NAMES, clientLine, idIn } from './client-line.ts';
 import { PAUSE, UNPAUSE } from './client-pause.ts';
 import { parseClientType } from './client-queries.ts';
 import { TRACKING_COMMANDS } from './client-tracking.ts';

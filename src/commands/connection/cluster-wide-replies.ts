@@ -1,6 +1,6 @@
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { CommandContext } from '../core/context.ts';
-import type { ClientQuery, ClientQueryResponse, ClientsPort } from '../server-interfaces/clients.ts';
+import type { ClientQuery, ClientQueryResponse, ClientsPort } from '../ports/clients.ts';
 
 type QueryContext = Pick<CommandContext<ClientsPort>, 'connection' | 'server'>;
 

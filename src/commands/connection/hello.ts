@@ -1,13 +1,13 @@
 import { REDIS_VERSION, redisMode } from '../../protocol/redis/redis-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { logDenial } from '../acl/authorization.ts';
-import { isKeyword, parseName } from '../core/arguments.ts';
+import { attributeError, CLIENT_NAMES } from '../core/client-line.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
-import { quote } from '../core/errors.ts';
-import { writeData } from '../core/reply-map.ts';
-import type { ClientsPort } from '../server-interfaces/clients.ts';
-import { attributeError, CLIENT_NAMES } from './client-line.ts';
+import type { ClientsPort } from '../ports/clients.ts';
+import { isKeyword, parseName } from '../syntax/arguments.ts';
+import { quote } from '../syntax/errors.ts';
+import { writeData } from '../syntax/reply-map.ts';
 
 const NOT_AUTHENTICATED =
   'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time';

@@ -1,10 +1,10 @@
 import { type SlotRange, slotOf } from '../../protocol/redis/slots.ts';
 import { END_OF_KEYS, type ScanPosition, scanPositionOf, slotAt } from '../../storage/operations/key-page.ts';
-import type { Connection } from '../core/connection.ts';
 import type { KeyspaceAccess, Unavailable } from '../core/context.ts';
-import type { ServerBase } from '../core/server.ts';
-import type { ClusterViewPort } from '../server-interfaces/cluster.ts';
-import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
+import type { ClusterViewPort } from '../ports/cluster.ts';
+import type { Connection } from '../ports/connection.ts';
+import type { KeyspacesPort } from '../ports/keyspaces.ts';
+import type { ServerBase } from '../ports/server.ts';
 
 /** As `SessionState`. */
 interface CausalSession {

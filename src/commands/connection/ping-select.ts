@@ -1,10 +1,10 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
-import { DEFAULT_USER } from '../acl/users.ts';
-import { NO_SUCH_DATABASE, parseDatabase, parseName } from '../core/arguments.ts';
 import type { Command, ConnectionCommand, PlainCommand } from '../core/command.ts';
 import { databaseIn } from '../core/database-argument.ts';
-import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
-import type { ClientsPort } from '../server-interfaces/clients.ts';
+import { DEFAULT_USER } from '../permissions/users.ts';
+import type { ClientsPort } from '../ports/clients.ts';
+import { NO_SUCH_DATABASE, parseDatabase, parseName } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR, wrongArity } from '../syntax/errors.ts';
 import { authenticate, HELLO, LOGIN_DEFAULTS, WRONG_PASSWORD } from './hello.ts';
 
 const NOTHING = Buffer.alloc(0);

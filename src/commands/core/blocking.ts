@@ -3,7 +3,7 @@ import { parseDouble } from '../../protocol/redis/parse-double.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
-import { textOf } from './arguments.ts';
+import { textOf } from '../syntax/arguments.ts';
 
 /**
  * Describes a blocking command. The handler itself never blocks on a replica, in a transaction or in a script: the

@@ -1,6 +1,8 @@
-import type { ClientsPort } from '../server-interfaces/clients.ts';
-import type { ClusterViewPort } from '../server-interfaces/cluster.ts';
-import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
+import type { ClientsPort } from '../ports/clients.ts';
+import type { ClusterViewPort } from '../ports/cluster.ts';
+import type { KeyspacesPort } from '../ports/keyspaces.ts';
+import type { Server } from '../ports/server.ts';
+import type { Description, KeyPositions } from '../syntax/description.ts';
 import type { Blocking } from './blocking.ts';
 import type {
   AnyContext,
@@ -13,8 +15,6 @@ import type {
   PublisherContext,
   ScriptContext,
 } from './context.ts';
-import type { Description, KeyPositions } from './description.ts';
-import type { Server } from './server.ts';
 
 export const NO_KEYS: KeyPositions = { first: 0, last: 0, step: 0 };
 export const FIRST_ARGUMENT: KeyPositions = { first: 1, last: 1, step: 1 };
@@ -76,7 +76,7 @@ export interface KeyCommand extends Description {
 
 /**
  * A command that reads and writes a `Dataset` synchronously, as the replicas of a strong keyspace run it. Other keyspaces
- * support it only with `crdt`: one replica then runs it on a dataset of its local fields (`keyspaces/crdt`).
+ * support it only with `crdt`: one replica then runs it on a dataset of its local fields (`records/crdt`).
  */
 export interface DatasetCommand extends Description {
   readonly scope: 'dataset';

@@ -2,10 +2,10 @@ import type { FeedOptions, FeedUpdate } from '../../protocol/redis/change-feeds.
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
 import type { DatasetKeys, KeyAccess } from '../../types/dataset/dataset-keys.ts';
-import type { Census } from '../pubsub/census.ts';
-import type { Channels, Subscriptions } from '../pubsub/subscriptions.ts';
-import type { Connection, Transaction } from './connection.ts';
-import type { ServerBase } from './server.ts';
+import type { Census } from '../ports/census.ts';
+import type { Connection, Transaction } from '../ports/connection.ts';
+import type { ServerBase } from '../ports/server.ts';
+import type { Channels, Subscriptions } from '../ports/subscriptions.ts';
 
 /** The keys of a keyspace without a Raft log, whose replicas merge their state. */
 export interface CrdtKeys extends KeyAccess {

@@ -1,5 +1,5 @@
 import { CommandError } from '../../protocol/resp/command-error.ts';
-import { NO_SUCH_DATABASE, parseDatabase } from './arguments.ts';
+import { NO_SUCH_DATABASE, parseDatabase } from '../syntax/arguments.ts';
 import type { DatabaseAccess } from './context.ts';
 
 /** Parses the number of one of the keyspace's databases. @throws CommandError */

@@ -4,7 +4,7 @@ import { isLocalLevel, type ReplicaCount } from '../../lib/replica-count.ts';
 import { totalLength } from '../../lib/sum.ts';
 import { type Mutation, needsRead, withShiftedTtl } from '../../storage/operations/mutation.ts';
 import type { SlotVector } from '../../storage/records/slot-vector.ts';
-import type { Census } from '../pubsub/census.ts';
+import type { Census } from '../ports/census.ts';
 import type { Caller } from './caller.ts';
 import type { RegisteredCommand } from './registered-command.ts';
 

@@ -1,7 +1,7 @@
 import { CommandError } from '../../protocol/resp/command-error.ts';
-import { integerFrom, isKeyword } from './arguments.ts';
+import { integerFrom, isKeyword } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import type { DatasetContext } from './context.ts';
-import { SYNTAX_ERROR } from './errors.ts';
 
 /** The arguments of LMPOP, ZMPOP and their blocking variants: `numkeys key… end [COUNT count]`. */
 export interface MultiplePop<E> {

@@ -1,8 +1,8 @@
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { MAX_INT64, MAX_INTEGER_BYTES, parseExactInt64 } from '../../protocol/resp/int64.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
-import { isKeyword } from './arguments.ts';
-import { NOT_AN_INTEGER, SYNTAX_ERROR } from './errors.ts';
+import { isKeyword } from '../syntax/arguments.ts';
+import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../syntax/errors.ts';
 import { eachInSlices } from './time-slicing.ts';
 
 /** The limit on the elements of a reply with repetitions. Redis has none, and would run out of memory. */

@@ -2,13 +2,19 @@ import { assert } from '../../lib/assert.ts';
 import { FIRST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { isKeyEvent, type KeyEvent } from '../../types/dataset/key-events.ts';
+import type { Server } from '../ports/server.ts';
+import { CommandNames } from '../syntax/command-names.ts';
+import {
+  type CommandFlag,
+  type CommandSpec,
+  countedKeyIndexes,
+  type KeyPositions,
+  keyIndexes,
+} from '../syntax/description.ts';
+import { NEEDS_FUNCTIONS, needsStrong } from '../syntax/errors.ts';
 import type { Blocking } from './blocking.ts';
 import { type Command, NO_KEYS } from './command.ts';
-import { CommandNames } from './command-names.ts';
 import type { CommandContext, ReplicaContext } from './context.ts';
-import { type CommandFlag, type CommandSpec, countedKeyIndexes, type KeyPositions, keyIndexes } from './description.ts';
-import { NEEDS_FUNCTIONS, needsStrong } from './errors.ts';
-import type { Server } from './server.ts';
 
 const NO_INDEXES: readonly number[] = [];
 const ONLY_FIRST: readonly number[] = [1];

@@ -1,10 +1,10 @@
 import { NEWEST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger, parseUint64 } from '../../protocol/resp/int64.ts';
-import { isKeyword } from './arguments.ts';
+import { isKeyword } from '../syntax/arguments.ts';
+import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../syntax/errors.ts';
+import { type MatchBudget, matchesKeyPattern } from '../syntax/glob.ts';
+import { writeData } from '../syntax/reply-map.ts';
 import type { DatasetContext, KeyspaceAccess } from './context.ts';
-import { NOT_AN_INTEGER, SYNTAX_ERROR } from './errors.ts';
-import { type MatchBudget, matchesKeyPattern } from './glob.ts';
-import { writeData } from './reply-map.ts';
 
 /** Shared by `SCAN`, `HSCAN`, `SSCAN` and `ZSCAN`. */
 

@@ -1,7 +1,7 @@
 import { assert } from '../../lib/assert.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { CommandMemory } from '../../types/dataset/command-memory.ts';
-import { MAX_REPLY_BYTES, replyTooLong } from './errors.ts';
+import { MAX_REPLY_BYTES, replyTooLong } from '../syntax/errors.ts';
 
 /** Values share blocks of at most this size. A longer value has a block of its own. */
 const BLOCK_BYTES = 1 << 20;

@@ -1,9 +1,9 @@
 import { IDENTIFIER, IDENTIFIER_RULE } from '../../lib/identifier.ts';
 import type { BackupResult } from '../../lib/ports/disk.ts';
-import { isKeyword, parseName } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
-import { NO_DISK, SYNTAX_ERROR } from '../core/errors.ts';
-import type { StoragePort } from '../server-interfaces/storage.ts';
+import type { StoragePort } from '../ports/storage.ts';
+import { isKeyword, parseName } from '../syntax/arguments.ts';
+import { NO_DISK, SYNTAX_ERROR } from '../syntax/errors.ts';
 import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
 
 /** The error prefix if the request was not sent to the member. A direct request to its client port may still work. */

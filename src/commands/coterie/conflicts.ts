@@ -1,6 +1,6 @@
 import { type ConnectionCommand, SECOND_ARGUMENT } from '../core/command.ts';
-import { type ReplyFields, writeData } from '../core/reply-map.ts';
-import type { ReplicaConflict, ReplicationPort, ReplicaVersion } from '../server-interfaces/replication.ts';
+import type { ReplicaConflict, ReplicationPort, ReplicaVersion } from '../ports/replication.ts';
+import { type ReplyFields, writeData } from '../syntax/reply-map.ts';
 import { COTERIE_DEFAULTS } from './coterie-command.ts';
 
 /** `COTERIE CONFLICTS key`: the versions that lost on any replica, deduplicated. */

@@ -1,15 +1,15 @@
 import { CONSISTENCY_LEVELS } from '../../lib/replica-count.ts';
 import { keyspaceWith } from '../../protocol/redis/databases.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
-import { isKeyword, keywordIn } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
-import type { Consistency } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
-import { notBootstrapped, SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';
-import { writeData } from '../core/reply-map.ts';
-import type { ClusterPort } from '../server-interfaces/cluster.ts';
-import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
+import type { ClusterPort } from '../ports/cluster.ts';
+import type { Consistency } from '../ports/connection.ts';
+import type { KeyspacesPort } from '../ports/keyspaces.ts';
+import { isKeyword, keywordIn } from '../syntax/arguments.ts';
+import { notBootstrapped, SYNTAX_ERROR, wrongArity } from '../syntax/errors.ts';
+import { writeData } from '../syntax/reply-map.ts';
 import { COTERIE_DEFAULTS } from './coterie-command.ts';
 
 /** `COTERIE CONSISTENCY [READ count] [WRITE count]`: R and W of this connection, until it selects another keyspace. */

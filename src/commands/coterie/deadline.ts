@@ -1,7 +1,7 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { ConnectionCommand } from '../core/command.ts';
-import { NO_AUTH, NOT_AN_INTEGER } from '../core/errors.ts';
+import { NO_AUTH, NOT_AN_INTEGER } from '../syntax/errors.ts';
 import { COTERIE_DEFAULTS } from './coterie-command.ts';
 
 /**

@@ -1,10 +1,10 @@
 import { FEED_CLASSES, type FeedUpdate, MAX_FEED_NAME_BYTES } from '../../protocol/redis/change-feeds.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
-import { integerFrom, keywordIn, truncatedText } from '../core/arguments.ts';
 import type { ScriptCommand } from '../core/command.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
-import { writeData } from '../core/reply-map.ts';
+import { integerFrom, keywordIn, truncatedText } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
+import { writeData } from '../syntax/reply-map.ts';
 
 /** Like functions, feeds are defined in the root shard, and copied to the others. */
 const FEED_DEFAULTS = {

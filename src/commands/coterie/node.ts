@@ -1,9 +1,9 @@
-import { isKeyword, parseName } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
-import { echo, SYNTAX_ERROR } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';
-import type { ClusterPort } from '../server-interfaces/cluster.ts';
+import type { ClusterPort } from '../ports/cluster.ts';
+import { isKeyword, parseName } from '../syntax/arguments.ts';
+import { echo, SYNTAX_ERROR } from '../syntax/errors.ts';
 import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
 import { injectFault } from './fault-injection.ts';
 

@@ -1,8 +1,8 @@
-import { isKeyword } from '../core/arguments.ts';
 import { type ConnectionCommand, THIRD_ARGUMENT } from '../core/command.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
-import { writeData } from '../core/reply-map.ts';
-import type { ReplicationPort } from '../server-interfaces/replication.ts';
+import type { ReplicationPort } from '../ports/replication.ts';
+import { isKeyword } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
+import { writeData } from '../syntax/reply-map.ts';
 import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
 
 /** `COTERIE QUARANTINE LIST|CLEAR|DROP key`: records whose timestamps are too far in the future. */

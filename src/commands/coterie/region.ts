@@ -1,10 +1,10 @@
 import { regionOf, regionsOf } from '../../lib/region.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
-import { isKeyword, parseName } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
-import { echo, SYNTAX_ERROR } from '../core/errors.ts';
-import type { ClusterPort } from '../server-interfaces/cluster.ts';
-import { groupName, type ReplicationPort, type ServerGroup } from '../server-interfaces/replication.ts';
+import type { ClusterPort } from '../ports/cluster.ts';
+import { groupName, type ReplicationPort, type ServerGroup } from '../ports/replication.ts';
+import { isKeyword, parseName } from '../syntax/arguments.ts';
+import { echo, SYNTAX_ERROR } from '../syntax/errors.ts';
 import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
 
 const LOST =

@@ -2,10 +2,10 @@ import { MAX_SHARDS } from '../../protocol/redis/databases.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { ConnectionCommand } from '../core/command.ts';
-import { NOT_AN_INTEGER } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';
-import { writeData } from '../core/reply-map.ts';
-import type { ReplicationPort } from '../server-interfaces/replication.ts';
+import type { ReplicationPort } from '../ports/replication.ts';
+import { NOT_AN_INTEGER } from '../syntax/errors.ts';
+import { writeData } from '../syntax/reply-map.ts';
 import { COTERIE_ADMIN_DEFAULTS, COTERIE_DEFAULTS } from './coterie-command.ts';
 
 export const SHARDS: ConnectionCommand<ReplicationPort> = {

@@ -3,9 +3,9 @@ import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
-import { wrongArity } from '../core/errors.ts';
-import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
-import type { ReplicationPort } from '../server-interfaces/replication.ts';
+import type { KeyspacesPort } from '../ports/keyspaces.ts';
+import type { ReplicationPort } from '../ports/replication.ts';
+import { wrongArity } from '../syntax/errors.ts';
 import { COTERIE_DEFAULTS } from './coterie-command.ts';
 
 export const CONVERGED: ConnectionCommand<KeyspacesPort & ReplicationPort> = {

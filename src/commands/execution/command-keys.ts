@@ -42,7 +42,7 @@ import type {
 import { type DiskQuota, DiskQuotaError } from '../../types/dataset/disk-quota.ts';
 import { eventsOf, type KeyEvent } from '../../types/dataset/key-events.ts';
 import { NO_SCRIPT } from '../../types/dataset/shared-state.ts';
-import { MAX_REPLY_BYTES, needsStrong, replyTooLong } from '../core/errors.ts';
+import { MAX_REPLY_BYTES, needsStrong, replyTooLong } from '../syntax/errors.ts';
 import type { CommandEvents } from './command-events.ts';
 
 const APPLIED: Written = { status: 'written', applied: true, before: undefined };

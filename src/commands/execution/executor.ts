@@ -3,8 +3,8 @@ import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { CommandMemory, LimitError } from '../../types/dataset/command-memory.ts';
 import type { Dataset } from '../../types/dataset/dataset.ts';
 import { NO_SCRIPT } from '../../types/dataset/shared-state.ts';
-import { MAX_REPLY_BYTES, replyTooLong } from '../core/errors.ts';
 import { SLICE_SIZE } from '../core/time-slicing.ts';
+import { MAX_REPLY_BYTES, replyTooLong } from '../syntax/errors.ts';
 import { CommandKeys } from './command-keys.ts';
 
 /** The RESP overhead that a reply may have on top of `MAX_REPLY_BYTES`. */

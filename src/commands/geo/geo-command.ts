@@ -2,10 +2,10 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { type GeoPoint, isOnMap } from '../../types/geo/geohash.ts';
-import { keywordIn } from '../core/arguments.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
-import { NOT_A_FLOAT } from '../core/errors.ts';
 import { parseScore } from '../sorted-sets/member-range.ts';
+import { keywordIn } from '../syntax/arguments.ts';
+import { NOT_A_FLOAT } from '../syntax/errors.ts';
 
 /** Shared by the geo commands. Points are members of a sorted set, with their geohash as the score. */
 export const GEO_DEFAULTS = {

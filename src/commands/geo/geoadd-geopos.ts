@@ -10,9 +10,9 @@ import {
 } from '../../types/geo/geohash.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
 import { replyForEach } from '../core/replies.ts';
 import { ScoreUpdate, setScores } from '../sorted-sets/zadd.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import { distanceText, GEO_DEFAULTS, parsePoint, unitFrom, writePoint } from './geo-command.ts';
 
 const GEOADD: DatasetCommand = {

@@ -1,5 +1,5 @@
-import { isKeyword } from '../core/arguments.ts';
 import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
+import { isKeyword } from '../syntax/arguments.ts';
 import { GEO_DEFAULTS } from './geo-command.ts';
 import { searchArea } from './search.ts';
 

@@ -2,8 +2,8 @@ import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { SortedSet } from '../../types/collections/interfaces.ts';
 import type { Shape } from '../../types/geo/area.ts';
 import { decodePoint, type GeoPoint } from '../../types/geo/geohash.ts';
-import { integerOf, isKeyword } from '../core/arguments.ts';
-import { echo, SYNTAX_ERROR } from '../core/errors.ts';
+import { integerOf, isKeyword } from '../syntax/arguments.ts';
+import { echo, SYNTAX_ERROR } from '../syntax/errors.ts';
 import { numberOf, parsePoint, unitFrom } from './geo-command.ts';
 
 /** The variant of the search command: where its area is given, and whether it can store the result. */

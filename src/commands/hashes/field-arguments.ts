@@ -1,13 +1,13 @@
 import { absolute } from '../../storage/records/deadline.ts';
-import { keywordIn } from '../core/arguments.ts';
 import { TIME_OPTIONS, TIME_UNITS, type TimeUnit } from '../core/expiry-time.ts';
+import { keywordIn } from '../syntax/arguments.ts';
 // The arguments of the commands that take `FIELDS numfields field…`. The error texts are those of Redis 8.8.
 
 import { MAX_FIELD_EXPIRY_MS } from '../../protocol/rdb/expiring-hashes.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
-import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
-import { echo, wrongArity } from '../core/errors.ts';
 import { invalidExpireTime } from '../core/expiry-time.ts';
+import { integerFrom, integerOf, isKeyword } from '../syntax/arguments.ts';
+import { echo, wrongArity } from '../syntax/errors.ts';
 
 /** Where the fields are among a command's arguments. */
 export interface FieldList {

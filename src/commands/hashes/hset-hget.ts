@@ -2,9 +2,9 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { Hash } from '../../types/collections/interfaces.ts';
 import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { wrongArity } from '../core/errors.ts';
 import { deleteArguments, replyBoolean, replyBulk, replyForEach } from '../core/replies.ts';
 import { type ElementLoop, runLoop } from '../core/time-slicing.ts';
+import { wrongArity } from '../syntax/errors.ts';
 import { liveSize } from './live-fields.ts';
 
 export const HASH_DEFAULTS = {

@@ -7,11 +7,11 @@ import { checkDepth, checkSize } from '../../types/json/limits.ts';
 import { areEqual, JsonNode, rootOf } from '../../types/json/text/json-node.ts';
 import { parseJson } from '../../types/json/text/parse-json.ts';
 import { COMMA } from '../../types/json/text/tokens.ts';
-import { integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { wrongArity } from '../core/errors.ts';
-import { metered } from '../modules/metered.ts';
+import { metered } from '../core/metered.ts';
+import { integerOf, isKeyword } from '../syntax/arguments.ts';
+import { wrongArity } from '../syntax/errors.ts';
 import {
   eachResult,
   inspect,

@@ -5,8 +5,8 @@ import { addRemovals, entryOf, newEdits, outermost } from '../../types/json/edit
 import { select } from '../../types/json/path/select.ts';
 import type { JsonKind } from '../../types/json/text/json-node.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { wrongArity } from '../core/errors.ts';
-import { metered } from '../modules/metered.ts';
+import { metered } from '../core/metered.ts';
+import { wrongArity } from '../syntax/errors.ts';
 import { JSON_REMOVE, NO_KEY, pathIn } from './json-command.ts';
 
 const DEL: DatasetCommand = {

@@ -12,11 +12,11 @@ import { ChunkedText } from '../../types/json/text/chunked-text.ts';
 import { CHUNK_BYTES } from '../../types/json/text/chunks.ts';
 import { JsonNode } from '../../types/json/text/json-node.ts';
 import { CLOSE_ARRAY, CLOSE_OBJECT, COMMA, OPEN_ARRAY, OPEN_OBJECT } from '../../types/json/text/tokens.ts';
-import { keywordIn } from '../core/arguments.ts';
 import { ALL_BUT_LAST, type DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { wrongArity } from '../core/errors.ts';
-import { chargeSlice, metered } from '../modules/metered.ts';
+import { chargeSlice, metered } from '../core/metered.ts';
+import { keywordIn } from '../syntax/arguments.ts';
+import { wrongArity } from '../syntax/errors.ts';
 import { JSON_READ, NO_PATH, pathIn } from './json-command.ts';
 import {
   checkReplySize,

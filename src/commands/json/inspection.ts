@@ -2,7 +2,7 @@ import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { VALUE_UNITS } from '../../types/dataset/meter.ts';
 import { type Command, type DatasetCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { container } from '../core/container.ts';
-import { metered } from '../modules/metered.ts';
+import { metered } from '../core/metered.ts';
 import { type Inspection, inspect, JSON_READ, NO_KEY, NO_PATH, pathIn, wrongKind } from './json-command.ts';
 import { writeValue } from './json-replies.ts';
 

@@ -9,7 +9,7 @@ import { MAX_DOCUMENT_BYTES } from '../../types/json/limits.ts';
 import type { JsonNode, Scalar } from '../../types/json/text/json-node.ts';
 import { isInt64 } from '../../types/json/text/numbers.ts';
 import { COLON, COMMA, closingQuote, isClosing, isOpening, QUOTE } from '../../types/json/text/tokens.ts';
-import { keywordIn } from '../core/arguments.ts';
+import { keywordIn } from '../syntax/arguments.ts';
 
 /** Text is built in one buffer, which is copied as it grows. */
 const MAX_TEXT_REPLY_BYTES = 2 * MAX_DOCUMENT_BYTES;

@@ -3,7 +3,7 @@ import { cborToJson } from '../../types/json/cbor.ts';
 import { JSON_TYPE_NAME } from '../../types/json/document.ts';
 import { splitIntoChunks, textsOf } from '../../types/json/text/chunks.ts';
 import { parseJson } from '../../types/json/text/parse-json.ts';
-import type { ModuleType } from '../modules/module-type.ts';
+import type { ModuleType } from '../core/module-type.ts';
 import { ARRAY_COMMANDS } from './arrays.ts';
 import { DEL_CLEAR_COMMANDS } from './del-clear.ts';
 import { GET_MGET_COMMANDS } from './get-mget.ts';

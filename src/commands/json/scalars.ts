@@ -8,8 +8,8 @@ import { isInt64, type JsonNumber, numberIn, numberText } from '../../types/json
 import { parseJson } from '../../types/json/text/parse-json.ts';
 import { CLOSE_ARRAY, COMMA, OPEN_ARRAY, startsNumber } from '../../types/json/text/tokens.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { wrongArity } from '../core/errors.ts';
-import { metered } from '../modules/metered.ts';
+import { metered } from '../core/metered.ts';
+import { wrongArity } from '../syntax/errors.ts';
 import { eachResult, JSON_WRITE, pathIn, update, updateLengths, wrongKind } from './json-command.ts';
 import { writeScalar } from './json-replies.ts';
 

@@ -15,10 +15,10 @@ import { counterpartsOf, JsonNode, rootOf } from '../../types/json/text/json-nod
 import { FLOAT_FORMATS, type FloatFormat } from '../../types/json/text/numbers.ts';
 import { type CanonicalJson, parseJson } from '../../types/json/text/parse-json.ts';
 import { COLON, COMMA } from '../../types/json/text/tokens.ts';
-import { keywordIn } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
-import { metered } from '../modules/metered.ts';
+import { metered } from '../core/metered.ts';
+import { keywordIn } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR, wrongArity } from '../syntax/errors.ts';
 import { JSON_WRITE, pathIn } from './json-command.ts';
 
 interface SetOptions {

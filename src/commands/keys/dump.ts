@@ -26,11 +26,11 @@ import { type Hash, isExpiring, type SortedSet } from '../../types/collections/i
 import type { DatasetKeys, LongRead } from '../../types/dataset/dataset-keys.ts';
 import { writeStream } from '../../types/streams/stream-rdb.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
-import { MAX_REPLY_BYTES, replyTooLong } from '../core/errors.ts';
-import { encodeModuleValue } from '../modules/module-types.ts';
+import { encodeModuleValue } from '../module-types.ts';
 import { visitReversed } from '../sorted-sets/sorted-set-command.ts';
 import { openStream } from '../streams/stream-command.ts';
 import { isDataset } from '../strings/compare-and-set.ts';
+import { MAX_REPLY_BYTES, replyTooLong } from '../syntax/errors.ts';
 
 export const DUMP: KeyCommand = {
   name: 'dump',

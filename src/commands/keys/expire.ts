@@ -1,10 +1,8 @@
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { ExpireCondition } from '../../storage/operations/mutation.ts';
 import { NEVER } from '../../storage/records/record.ts';
-import { isKeyword } from '../core/arguments.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import type { KeyCommandContext } from '../core/context.ts';
-import { echo, NOT_AN_INTEGER } from '../core/errors.ts';
 import {
   expiryAtMs,
   invalidExpireTime,
@@ -14,6 +12,8 @@ import {
   underflowsInt64,
 } from '../core/expiry-time.ts';
 import { replyApplied } from '../core/replies.ts';
+import { isKeyword } from '../syntax/arguments.ts';
+import { echo, NOT_AN_INTEGER } from '../syntax/errors.ts';
 
 /** The replies of TTL and PTTL for an absent key, and for a key without expiry. */
 const NO_KEY = -2;

@@ -2,10 +2,10 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { requireDisk } from '../../types/dataset/require-disk.ts';
 import { STORED_COPIES } from '../../types/dataset/require-memory.ts';
-import { NO_SUCH_DATABASE } from '../core/arguments.ts';
 import { type DatabasesCommand, FIRST_ARGUMENT } from '../core/command.ts';
 import { databaseIn } from '../core/database-argument.ts';
-import { SAME_OBJECT } from '../core/errors.ts';
+import { NO_SUCH_DATABASE } from '../syntax/arguments.ts';
+import { SAME_OBJECT } from '../syntax/errors.ts';
 
 /** Each database has its own memory, so a collection is copied element by element. */
 const MOVE: DatabasesCommand = {

@@ -6,14 +6,14 @@ import { bytesOf } from '../../storage/operations/detached-value.ts';
 import type { LiveValue } from '../../storage/operations/outcome.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { ReadReply } from '../../types/dataset/dataset-keys.ts';
-import { isKeyword } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, type KeyCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { container } from '../core/container.ts';
-import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
-import { writeFields } from '../core/reply-map.ts';
-import type { ClientsPort } from '../server-interfaces/clients.ts';
-import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
-import type { ProcessPort } from '../server-interfaces/stats.ts';
+import type { ClientsPort } from '../ports/clients.ts';
+import type { KeyspacesPort } from '../ports/keyspaces.ts';
+import type { ProcessPort } from '../ports/stats.ts';
+import { isKeyword } from '../syntax/arguments.ts';
+import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../syntax/errors.ts';
+import { writeFields } from '../syntax/reply-map.ts';
 
 /** The longest value that Redis embeds in its object (`embstr`). */
 const MAX_EMBEDDED_BYTES = 44;

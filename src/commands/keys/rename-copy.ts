@@ -2,10 +2,10 @@ import { DEFAULT_DATABASES } from '../../protocol/redis/databases.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { requireMemory, requireString } from '../../types/dataset/require-memory.ts';
-import { isKeyword, NO_SUCH_DATABASE, parseDatabase } from '../core/arguments.ts';
 import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
 import type { DatabaseAccess } from '../core/context.ts';
-import { SAME_OBJECT, SYNTAX_ERROR } from '../core/errors.ts';
+import { isKeyword, NO_SUCH_DATABASE, parseDatabase } from '../syntax/arguments.ts';
+import { SAME_OBJECT, SYNTAX_ERROR } from '../syntax/errors.ts';
 
 const NO_SUCH_KEY = 'ERR no such key';
 const TWO_KEY_DEFAULTS = {

@@ -34,9 +34,9 @@ import { ELEMENT_BYTES, requireMemory, STORED_COPIES } from '../../types/dataset
 import { Stream } from '../../types/streams/stream.ts';
 import { storedBytesOf, streamFiller } from '../../types/streams/stream-rdb.ts';
 import type { KeyCommandContext } from '../core/context.ts';
+import { runMetered } from '../core/metered.ts';
 import { takeInSlices } from '../core/time-slicing.ts';
-import { runMetered } from '../modules/metered.ts';
-import { moduleTypeFor } from '../modules/module-types.ts';
+import { moduleTypeFor } from '../module-types.ts';
 import { FORMER_NEWEST_VERSION } from './payload-check.ts';
 
 const BAD_FORMAT = 'ERR Bad data format';

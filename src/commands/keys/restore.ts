@@ -7,12 +7,12 @@ import { absolute } from '../../storage/records/deadline.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { requireString } from '../../types/dataset/require-memory.ts';
-import { integerOf, keywordIn } from '../core/arguments.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import type { KeyCommandContext } from '../core/context.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
 import { expiryAtMs, invalidExpireTime, OUT_OF_RANGE } from '../core/expiry-time.ts';
 import { isDataset } from '../strings/compare-and-set.ts';
+import { integerOf, keywordIn } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import { checkPayload } from './payload-check.ts';
 import { rejectCorrupt, restoreCollection } from './restore-collection.ts';
 

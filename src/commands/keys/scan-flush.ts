@@ -3,13 +3,13 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { errorOfSteps } from '../../protocol/resp/partial-errors.ts';
 import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { END_OF_KEYS, FIRST_POSITION, type KeyPage, type ScanPosition } from '../../storage/operations/key-page.ts';
-import { isKeyword, parseName } from '../core/arguments.ts';
 import type { AllKeyspacesCommand, Command, KeyspaceCommand } from '../core/command.ts';
 import type { AnyContext, Unavailable } from '../core/context.ts';
-import { NO_MEMORY_FOR_REPLY, SYNTAX_ERROR } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';
-import { writeData } from '../core/reply-map.ts';
 import { INVALID_CURSOR, matching, parseCursor, parseScanOptions, patternOf, TOO_SLOW } from '../core/scan-options.ts';
+import { isKeyword, parseName } from '../syntax/arguments.ts';
+import { NO_MEMORY_FOR_REPLY, SYNTAX_ERROR } from '../syntax/errors.ts';
+import { writeData } from '../syntax/reply-map.ts';
 
 /** Keys examined per event-loop iteration. */
 const PAGE_KEYS = 1000;

@@ -1,8 +1,8 @@
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { bytesOf } from '../../storage/operations/detached-value.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
-import { integerOf, isKeyword } from '../core/arguments.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
+import { integerOf, isKeyword } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 
 export interface SortOptions {
   /** The pattern of the sort keys; undefined to compare the elements themselves. */

@@ -6,7 +6,7 @@ import { type End, endOf, LIST_DEFAULTS, POPPED, pop } from './list-command.ts';
 import { MOVE_DEFAULTS, moveElement } from './lmove.ts';
 import { popFromFirst } from './lpop.ts';
 
-// These handlers never block. `keyspaces/strong/blocked-clients/undoable-pops.ts` describes the life cycle of a blocking pop.
+// These handlers never block. `strong/machine/blocked-clients/undoable-pops.ts` describes the life cycle of a blocking pop.
 
 /** The command that returns popped elements to their end of the list. */
 const PUSH_BACK = { left: 'LPUSH', right: 'RPUSH' } as const;

@@ -2,9 +2,9 @@ import { copyOfRange } from '../../lib/byte-range.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { List } from '../../types/collections/interfaces.ts';
-import { isKeyword } from '../core/arguments.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
+import { isKeyword } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 
 /** Shared by most list commands. */
 export const LIST_DEFAULTS = {

@@ -1,10 +1,10 @@
 import type { List } from '../../types/collections/interfaces.ts';
-import { integerFrom } from '../core/arguments.ts';
 import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { wrongArity } from '../core/errors.ts';
 import { findFirst, type MultiplePop, parseMultiplePop } from '../core/multiple-pop.ts';
 import { removePositions } from '../core/time-slicing.ts';
+import { integerFrom } from '../syntax/arguments.ts';
+import { wrongArity } from '../syntax/errors.ts';
 import { type End, endOf, LIST_DEFAULTS, POPPED } from './list-command.ts';
 
 function popCommand(name: string, end: End, summary: string): DatasetCommand {

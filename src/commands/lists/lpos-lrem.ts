@@ -5,10 +5,10 @@ import { CompactList, NUMBERS } from '../../types/dataset/compact-list.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { CHANGE_BYTES } from '../../types/dataset/disk-quota.ts';
 import { requireRemoval } from '../../types/dataset/require-disk.ts';
-import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
+import { integerFrom, integerOf, isKeyword } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import { type End, LIST_DEFAULTS } from './list-command.ts';
 
 const LPOS: DatasetCommand = {

@@ -1,8 +1,8 @@
 import type { List, Span } from '../../types/collections/interfaces.ts';
-import { integerOf } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { replyBulk } from '../core/replies.ts';
 import { type ElementLoop, removePositions, runLoop } from '../core/time-slicing.ts';
+import { integerOf } from '../syntax/arguments.ts';
 import { type End, LIST_DEFAULTS, PUSHED, push } from './list-command.ts';
 
 function pushCommand(name: string, end: End, lists: 'any' | 'existing', summary: string): DatasetCommand {

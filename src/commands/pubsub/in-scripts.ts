@@ -5,10 +5,10 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { PublisherContext } from '../core/context.ts';
-import { wrongSubcommandCall } from '../core/errors.ts';
-import { MAX_PATTERN_BYTES, matchesGlobExactly } from '../core/glob.ts';
-import type { Census } from './census.ts';
-import type { SubscriptionKind } from './subscriptions.ts';
+import type { Census } from '../ports/census.ts';
+import type { SubscriptionKind } from '../ports/subscriptions.ts';
+import { wrongSubcommandCall } from '../syntax/errors.ts';
+import { MAX_PATTERN_BYTES, matchesGlobExactly } from '../syntax/glob.ts';
 
 const NOT_ALLOWED = 'ERR This Redis command is not allowed from script';
 const TOO_MANY =

@@ -4,11 +4,11 @@ import { queryNodes, replyWithTexts } from '../connection/cluster-wide-replies.t
 import { type Command, EVERY_ARGUMENT, FIRST_ARGUMENT, type PublisherCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
-import { CHANNEL_TOO_LONG, wrongSubcommandCall } from '../core/errors.ts';
-import { MAX_PATTERN_BYTES } from '../core/glob.ts';
-import type { ClientsPort } from '../server-interfaces/clients.ts';
+import type { ClientsPort } from '../ports/clients.ts';
+import type { SubscriptionKind } from '../ports/subscriptions.ts';
+import { CHANNEL_TOO_LONG, wrongSubcommandCall } from '../syntax/errors.ts';
+import { MAX_PATTERN_BYTES } from '../syntax/glob.ts';
 import { channelsInScripts, countsInScripts, PATTERNS_IN_SCRIPTS } from './in-scripts.ts';
-import type { SubscriptionKind } from './subscriptions.ts';
 
 /** Shared by the subscribe and unsubscribe commands. */
 const SUBSCRIBER_DEFAULTS = {

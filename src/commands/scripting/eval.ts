@@ -1,6 +1,6 @@
-import { isKeyword } from '../core/arguments.ts';
 import type { Command, ScriptCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
+import { isKeyword } from '../syntax/arguments.ts';
 import { killCommand } from './kill.ts';
 
 export const SCRIPT_DEFAULTS = { scope: 'scripts', group: 'scripting' } as const;

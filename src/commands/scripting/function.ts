@@ -1,9 +1,9 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
-import { isKeyword, keywordIn, truncatedText } from '../core/arguments.ts';
 import type { Command, ScriptCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { AnyContext, LibraryPolicy, ListedLibraries } from '../core/context.ts';
-import { echo, wrongSubcommandCall } from '../core/errors.ts';
+import { isKeyword, keywordIn, truncatedText } from '../syntax/arguments.ts';
+import { echo, wrongSubcommandCall } from '../syntax/errors.ts';
 import { EVALUATION, READ_ONLY, SCRIPT_DEFAULTS } from './eval.ts';
 import { killCommand } from './kill.ts';
 

@@ -7,7 +7,7 @@ import {
   type KillTarget,
   type ScriptKind,
   type ScriptsPort,
-} from '../server-interfaces/keyspaces.ts';
+} from '../ports/keyspaces.ts';
 
 export type KillPorts = KeyspacesPort & ScriptsPort;
 

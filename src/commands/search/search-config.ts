@@ -1,14 +1,14 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { isSearchNumber, OOM_POLICIES, SEARCH_NUMBERS } from '../../protocol/redis/search-settings.ts';
 import { REDIS_TUNING } from '../../protocol/redis/tuning-settings.ts';
-import { parseName } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container, helpCommand, helpLines } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
-import { wrongArity } from '../core/errors.ts';
-import { SimpleString, writeData } from '../core/reply-map.ts';
+import { type ConfigPorts, settingsOf } from '../core/redis-tunables.ts';
 import { changeSettings } from '../server/config-set.ts';
-import { type ConfigPorts, settingsOf } from '../server/redis-tunables.ts';
+import { parseName } from '../syntax/arguments.ts';
+import { wrongArity } from '../syntax/errors.ts';
+import { SimpleString, writeData } from '../syntax/reply-map.ts';
 
 const PREFIX = 'search-';
 

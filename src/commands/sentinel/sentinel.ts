@@ -1,10 +1,10 @@
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
-import { truncatedText } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
-import { type ReplyFields, writeData } from '../core/reply-map.ts';
-import type { ClusterPort, SentinelPort, ServerNode } from '../server-interfaces/cluster.ts';
+import type { ClusterPort, SentinelPort, ServerNode } from '../ports/cluster.ts';
+import { truncatedText } from '../syntax/arguments.ts';
+import { type ReplyFields, writeData } from '../syntax/reply-map.ts';
 
 /*
  * The Sentinel commands that clients use, so that applications configured for Sentinel can list the nodes as their

@@ -1,16 +1,16 @@
-import { isKeyword } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
-import type { CommandTable } from '../core/command-table.ts';
 import { helpCommand, helpLines } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
-import { matchesGlob } from '../core/glob.ts';
 import type { RegisteredCommand } from '../core/registered-command.ts';
-import { writeData } from '../core/reply-map.ts';
-import type { ServerBase } from '../core/server.ts';
-import { MODULE_TYPES } from '../modules/module-types.ts';
-import type { ClusterViewPort } from '../server-interfaces/cluster.ts';
-import { categoriesOf, commandDocs, commandInfo, listedNameOf, setOfNames } from './command-details.ts';
+import type { CommandTable } from '../dispatch/command-table.ts';
+import { MODULE_TYPES } from '../module-types.ts';
+import type { ClusterViewPort } from '../ports/cluster.ts';
+import type { ServerBase } from '../ports/server.ts';
+import { isKeyword } from '../syntax/arguments.ts';
+import { categoriesOf, commandDocs, commandInfo, listedNameOf, setOfNames } from '../syntax/command-details.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
+import { matchesGlob } from '../syntax/glob.ts';
+import { writeData } from '../syntax/reply-map.ts';
 
 /** Shared by the subcommands of COMMAND. */
 const COMMAND_DEFAULTS = {

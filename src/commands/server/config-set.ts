@@ -3,13 +3,13 @@ import { KEYSPACE_EVENTS, parseEventSelection } from '../../protocol/redis/keysp
 import { isSearchNumber, SEARCH_NUMBERS } from '../../protocol/redis/search-settings.ts';
 import { REDIS_TUNING } from '../../protocol/redis/tuning-settings.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
-import { UserRules } from '../acl/user-rules.ts';
-import { DEFAULT_USER } from '../acl/users.ts';
-import type { Connection } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
-import { echo, SYNTAX_ERROR } from '../core/errors.ts';
-import type { SettingProblem } from '../server-interfaces/settings.ts';
-import { type ConfigPorts, NUMBER_SETTINGS, setTunable, settingsOf, tuningOf } from './redis-tunables.ts';
+import { type ConfigPorts, NUMBER_SETTINGS, setTunable, settingsOf, tuningOf } from '../core/redis-tunables.ts';
+import { UserRules } from '../permissions/user-rules.ts';
+import { DEFAULT_USER } from '../permissions/users.ts';
+import type { Connection } from '../ports/connection.ts';
+import type { SettingProblem } from '../ports/settings.ts';
+import { echo, SYNTAX_ERROR } from '../syntax/errors.ts';
 
 /** Longer than any value: a path, or a password. */
 const MAX_VALUE_BYTES = 4096;

@@ -1,11 +1,11 @@
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
-import { isGlob, matchesGlob } from '../core/glob.ts';
-import { writeData } from '../core/reply-map.ts';
-import type { StatsPort } from '../server-interfaces/stats.ts';
+import { type ConfigPorts, settingsOf } from '../core/redis-tunables.ts';
+import type { StatsPort } from '../ports/stats.ts';
+import { isGlob, matchesGlob } from '../syntax/glob.ts';
+import { writeData } from '../syntax/reply-map.ts';
 import { changeSettings } from './config-set.ts';
-import { type ConfigPorts, settingsOf } from './redis-tunables.ts';
 
 const GET: ConnectionCommand<ConfigPorts> = {
   ...ADMIN_DEFAULTS,

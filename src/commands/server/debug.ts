@@ -1,9 +1,9 @@
-import { truncatedText } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
-import { FAULTS_ARE_OFF } from '../core/errors.ts';
-import type { ClientsPort } from '../server-interfaces/clients.ts';
-import type { ClusterPort } from '../server-interfaces/cluster.ts';
+import type { ClientsPort } from '../ports/clients.ts';
+import type { ClusterPort } from '../ports/cluster.ts';
+import { truncatedText } from '../syntax/arguments.ts';
+import { FAULTS_ARE_OFF } from '../syntax/errors.ts';
 
 /** A day: more than any test waits. */
 const MAX_SECONDS = 86_400;

@@ -2,14 +2,14 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import { CommandError, replyingErrors } from '../../protocol/resp/command-error.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
-import { isKeyword } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
-import { writeData } from '../core/reply-map.ts';
-import type { ClientsPort } from '../server-interfaces/clients.ts';
-import type { HotKeyMetric, HotKeyOptions, StatsPort } from '../server-interfaces/stats.ts';
+import type { ClientsPort } from '../ports/clients.ts';
+import type { HotKeyMetric, HotKeyOptions, StatsPort } from '../ports/stats.ts';
+import { isKeyword } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
+import { writeData } from '../syntax/reply-map.ts';
 
 const DEFAULTS = {
   scope: 'connection',

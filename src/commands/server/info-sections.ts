@@ -4,14 +4,14 @@ import { regionOf } from '../../lib/region.ts';
 import { type RemoteRegion, remoteRegionsOf } from '../../lib/remote-regions.ts';
 import { REDIS_VERSION, redisMode } from '../../protocol/redis/redis-version.ts';
 import { replicationOffsets } from '../cluster/slot-map.ts';
-import type { Connection } from '../core/connection.ts';
-import type { Server } from '../core/server.ts';
-import { MODULE_INFO } from '../modules/module-types.ts';
-import type { ClusterEndpoint } from '../server-interfaces/cluster.ts';
-import type { ServerKeyspace } from '../server-interfaces/keyspaces.ts';
-import { groupName } from '../server-interfaces/replication.ts';
+import { tuningOf } from '../core/redis-tunables.ts';
+import { MODULE_INFO } from '../module-types.ts';
+import type { ClusterEndpoint } from '../ports/cluster.ts';
+import type { Connection } from '../ports/connection.ts';
+import type { ServerKeyspace } from '../ports/keyspaces.ts';
+import { groupName } from '../ports/replication.ts';
+import type { Server } from '../ports/server.ts';
 import { persistence } from './persistence-info.ts';
-import { tuningOf } from './redis-tunables.ts';
 
 export type InfoFields = Readonly<Record<string, string | number>>;
 

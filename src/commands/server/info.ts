@@ -1,8 +1,8 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { redisVersionIn } from '../../protocol/redis/redis-version.ts';
-import { isKeyword, keywordIn } from '../core/arguments.ts';
 import type { Command } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
+import { isKeyword, keywordIn } from '../syntax/arguments.ts';
 import { INFO_SECTIONS } from './info-sections.ts';
 
 /** The fields that are the same on all replicas. Changing one requires a new log version. */

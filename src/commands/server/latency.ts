@@ -1,13 +1,13 @@
 import { type Histogram, upperMicrosOf } from '../../lib/histogram.ts';
 import { milliseconds } from '../../lib/milliseconds.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
-import { parseName } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
-import { quote } from '../core/errors.ts';
-import { writeData } from '../core/reply-map.ts';
-import type { StatsPort } from '../server-interfaces/stats.ts';
-import type { LatencyEvent, LatencySpikes, SpikeHistory } from './latency-spikes.ts';
+import type { LatencyEvent, LatencySpikes, SpikeHistory } from '../ports/latency-spikes.ts';
+import type { StatsPort } from '../ports/stats.ts';
+import { parseName } from '../syntax/arguments.ts';
+import { quote } from '../syntax/errors.ts';
+import { writeData } from '../syntax/reply-map.ts';
 
 const LATEST: ConnectionCommand<StatsPort> = {
   ...ADMIN_DEFAULTS,

@@ -1,8 +1,8 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { ADMIN_DEFAULTS, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
-import { writeData } from '../core/reply-map.ts';
-import { MODULE_LIST } from '../modules/module-types.ts';
+import { MODULE_LIST } from '../module-types.ts';
+import { writeData } from '../syntax/reply-map.ts';
 
 const LIST: ConnectionCommand = {
   ...ADMIN_DEFAULTS,

@@ -1,5 +1,5 @@
 import { ADMIN_DEFAULTS, type ConnectionCommand } from '../core/command.ts';
-import type { ClientsPort } from '../server-interfaces/clients.ts';
+import type { ClientsPort } from '../ports/clients.ts';
 
 export const MONITOR: ConnectionCommand<ClientsPort> = {
   ...ADMIN_DEFAULTS,

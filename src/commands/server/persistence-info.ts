@@ -1,6 +1,6 @@
-import type { Server } from '../core/server.ts';
-import type { ServerSaves } from '../server-interfaces/saves.ts';
-import type { StoragePort } from '../server-interfaces/storage.ts';
+import type { ServerSaves } from '../ports/saves.ts';
+import type { Server } from '../ports/server.ts';
+import type { StoragePort } from '../ports/storage.ts';
 
 type Fields = Readonly<Record<string, string | number>>;
 

@@ -1,11 +1,11 @@
 // Under `coterie server` these commands write Redis's files. Elsewhere they flush the data directory.
 
 import { SINCE } from '../../protocol/redis/log-version.ts';
-import { isKeyword } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
-import { NO_DISK, SYNTAX_ERROR } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';
-import type { StoragePort } from '../server-interfaces/storage.ts';
+import type { StoragePort } from '../ports/storage.ts';
+import { isKeyword } from '../syntax/arguments.ts';
+import { NO_DISK, SYNTAX_ERROR } from '../syntax/errors.ts';
 import { lastSaveSeconds } from './persistence-info.ts';
 
 // Scripts recognise these texts of Redis.

@@ -2,10 +2,10 @@ import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
-import { wrongSubcommandCall } from '../core/errors.ts';
-import { writeData } from '../core/reply-map.ts';
-import type { ClientsPort } from '../server-interfaces/clients.ts';
-import type { StatsPort } from '../server-interfaces/stats.ts';
+import type { ClientsPort } from '../ports/clients.ts';
+import type { StatsPort } from '../ports/stats.ts';
+import { wrongSubcommandCall } from '../syntax/errors.ts';
+import { writeData } from '../syntax/reply-map.ts';
 
 const SLOWLOG_DEFAULTS = { scope: 'connection', flags: ['admin', 'loading', 'stale'], group: 'server' } as const;
 

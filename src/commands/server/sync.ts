@@ -3,12 +3,12 @@
 import { databasesIn, keyspaceWith } from '../../protocol/redis/databases.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
-import type { Connection } from '../core/connection.ts';
-import { NOT_AN_INTEGER, quote, SYNTAX_ERROR } from '../core/errors.ts';
-import type { ClusterViewPort } from '../server-interfaces/cluster.ts';
-import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
-import type { RdbExportPort } from '../server-interfaces/saves.ts';
-import type { SettingsPort } from '../server-interfaces/settings.ts';
+import type { ClusterViewPort } from '../ports/cluster.ts';
+import type { Connection } from '../ports/connection.ts';
+import type { KeyspacesPort } from '../ports/keyspaces.ts';
+import type { RdbExportPort } from '../ports/saves.ts';
+import type { SettingsPort } from '../ports/settings.ts';
+import { NOT_AN_INTEGER, quote, SYNTAX_ERROR } from '../syntax/errors.ts';
 
 const ONLY_SNAPSHOTS =
   'ERR this server has no replication stream, and sends only RDB files: use redis-cli --rdb 7.0 or later, or coterie export';

@@ -2,13 +2,13 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { REDIS_VERSION } from '../../protocol/redis/redis-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { replicationOffsets } from '../cluster/slot-map.ts';
-import { isKeyword, keywordIn } from '../core/arguments.ts';
 import type { Command, PlainCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
-import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
-import { writeData } from '../core/reply-map.ts';
-import type { ProcessPort } from '../server-interfaces/stats.ts';
-import type { StoragePort } from '../server-interfaces/storage.ts';
+import type { ProcessPort } from '../ports/stats.ts';
+import type { StoragePort } from '../ports/storage.ts';
+import { isKeyword, keywordIn } from '../syntax/arguments.ts';
+import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../syntax/errors.ts';
+import { writeData } from '../syntax/reply-map.ts';
 
 const TIME: PlainCommand = {
   name: 'time',

@@ -5,10 +5,10 @@ import { replyWithSum } from '../connection/cluster-wide-replies.ts';
 import { parseTimeout } from '../core/blocking.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import type { AnyContext } from '../core/context.ts';
-import { NOT_AN_INTEGER } from '../core/errors.ts';
-import { writeData } from '../core/reply-map.ts';
-import type { ClientsPort } from '../server-interfaces/clients.ts';
-import type { ClusterPort } from '../server-interfaces/cluster.ts';
+import type { ClientsPort } from '../ports/clients.ts';
+import type { ClusterPort } from '../ports/cluster.ts';
+import { NOT_AN_INTEGER } from '../syntax/errors.ts';
+import { writeData } from '../syntax/reply-map.ts';
 
 const WAIT_DEFAULTS = {
   scope: 'connection',

@@ -3,11 +3,11 @@ import type { MemberSet } from '../../types/collections/interfaces.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { requireDisk } from '../../types/dataset/require-disk.ts';
 import { OPEN_KEY_BYTES } from '../../types/dataset/require-memory.ts';
-import { isKeyword } from '../core/arguments.ts';
 import { type DatasetCommand, EVERY_ARGUMENT, NO_KEYS } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
+import { isKeyword } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import { SET_DEFAULTS } from './sadd-smembers.ts';
 import { addSelection, allOf, replyMembers, replySelection, replySize, type Selection } from './set-selection.ts';
 

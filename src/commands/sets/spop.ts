@@ -5,9 +5,9 @@ import { requireRemoval } from '../../types/dataset/require-disk.ts';
 import { ELEMENT_BYTES } from '../../types/dataset/require-memory.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
 import { parseRandomCount, visitRandom } from '../core/random-elements.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import { SET_DEFAULTS } from './sadd-smembers.ts';
 import { replyMembers } from './set-selection.ts';
 

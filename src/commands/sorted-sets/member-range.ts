@@ -3,7 +3,7 @@ import { MINUS, PLUS } from '../../protocol/resp/ascii.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { SortedSet, Span } from '../../types/collections/interfaces.ts';
-import { integerOf, isKeyword, textOf } from '../core/arguments.ts';
+import { integerOf, isKeyword, textOf } from '../syntax/arguments.ts';
 
 /** Resolves a range to positions. */
 export type MemberRange = (members: SortedSet) => Span;

@@ -2,10 +2,10 @@ import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { CommandMemory } from '../../types/dataset/command-memory.ts';
 import { ELEMENT_BYTES, requireMemory } from '../../types/dataset/require-memory.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { MAX_REPLY_BYTES, replyTooLong } from '../core/errors.ts';
 import { sortInSlices } from '../core/incremental-sort.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { ValueCopies } from '../core/value-copies.ts';
+import { MAX_REPLY_BYTES, replyTooLong } from '../syntax/errors.ts';
 import { beginMembers, writeMember } from './sorted-set-command.ts';
 
 /**

@@ -3,8 +3,8 @@ import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { MemberSet, SortedSet } from '../../types/collections/interfaces.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { OPEN_KEY_BYTES } from '../../types/dataset/require-memory.ts';
-import { integerFrom, integerOf, isKeyword, keywordIn } from '../core/arguments.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
+import { integerFrom, integerOf, isKeyword, keywordIn } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import { parseScore } from './member-range.ts';
 
 /** One input of `ZUNION`, `ZINTER` or `ZDIFF`. */

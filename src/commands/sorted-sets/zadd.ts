@@ -1,11 +1,11 @@
 import { keepShape } from '../../lib/keep-shape.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { SortedSet } from '../../types/collections/interfaces.ts';
-import { keywordIn } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { NOT_A_FLOAT, SYNTAX_ERROR } from '../core/errors.ts';
 import { type ElementLoop, runLoop } from '../core/time-slicing.ts';
+import { keywordIn } from '../syntax/arguments.ts';
+import { NOT_A_FLOAT, SYNTAX_ERROR } from '../syntax/errors.ts';
 import { parseScore } from './member-range.ts';
 import { SORTED_SET_DEFAULTS, writeScore } from './sorted-set-command.ts';
 

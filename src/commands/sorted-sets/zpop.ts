@@ -2,11 +2,11 @@ import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { SortedSet } from '../../types/collections/interfaces.ts';
 import { requireRemoval } from '../../types/dataset/require-disk.ts';
 import { requireReply } from '../../types/dataset/require-memory.ts';
-import { integerFrom, isKeyword } from '../core/arguments.ts';
 import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
 import { findFirst, type MultiplePop, parseMultiplePop } from '../core/multiple-pop.ts';
+import { integerFrom, isKeyword } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import { beginMembers, SORTED_SET_DEFAULTS, visitReversed, writeMember, writeScore } from './sorted-set-command.ts';
 
 function popCommand(name: string, isMax: boolean): DatasetCommand {

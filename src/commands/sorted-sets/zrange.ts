@@ -1,10 +1,10 @@
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { requireRemoval } from '../../types/dataset/require-disk.ts';
-import { integerOf, isKeyword } from '../core/arguments.ts';
 import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
 import { removePositions } from '../core/time-slicing.ts';
+import { integerOf, isKeyword } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import { applyLimit, lexRange, type MemberRange, rankRange, scoreRange } from './member-range.ts';
 import { ScoredMembers } from './scored-members.ts';
 import { beginMembers, SORTED_SET_DEFAULTS, visitSpan, writeMember } from './sorted-set-command.ts';

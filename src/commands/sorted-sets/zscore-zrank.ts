@@ -1,8 +1,8 @@
-import { isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
 import { deleteArguments, replyForEach } from '../core/replies.ts';
+import { isKeyword } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR, wrongArity } from '../syntax/errors.ts';
 import { lexRange, type MemberRange, scoreRange } from './member-range.ts';
 import { SORTED_SET_DEFAULTS, writeScore } from './sorted-set-command.ts';
 

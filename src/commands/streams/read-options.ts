@@ -1,9 +1,9 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
-import { integerOf, isKeyword } from '../core/arguments.ts';
 import { parseTimeout } from '../core/blocking.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
+import { integerOf, isKeyword } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 
 /** The arguments of `XREAD` and `XREADGROUP`. */
 export interface ReadOptions {

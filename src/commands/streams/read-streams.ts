@@ -9,9 +9,9 @@ import type { Consumer, ConsumerGroup } from '../../types/streams/consumer-group
 import { afterDelivery } from '../../types/streams/read-counter.ts';
 import type { Entry, Stream } from '../../types/streams/stream.ts';
 import { LAST_ID, parseId, STREAM_IDS, type StreamId, writeId } from '../../types/streams/stream-id.ts';
-import { isSymbol } from '../core/arguments.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
+import { isSymbol } from '../syntax/arguments.ts';
 import type { ReadOptions } from './read-options.ts';
 import {
   buildIndex,

@@ -18,11 +18,11 @@ import {
   writeId,
 } from '../../types/streams/stream-id.ts';
 import { activeMsOf, damagedEntry, NEVER_ACTIVE } from '../../types/streams/stream-values.ts';
-import { maxTextBytesIn } from '../core/arguments.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { echo } from '../core/errors.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
+import { maxTextBytesIn } from '../syntax/arguments.ts';
+import { echo } from '../syntax/errors.ts';
 
 /** Shared by the stream commands. */
 export const STREAM_DEFAULTS = {

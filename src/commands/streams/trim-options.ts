@@ -4,8 +4,8 @@ import { CommandError } from '../../protocol/resp/command-error.ts';
 import { REFERENCE_POLICIES, type ReferencePolicy } from '../../types/streams/references.ts';
 import { NODE_ENTRIES } from '../../types/streams/stream.ts';
 import { parseId, type StreamId } from '../../types/streams/stream-id.ts';
-import { integerOf, isKeyword, isSymbol, keywordIn } from '../core/arguments.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
+import { integerOf, isKeyword, isSymbol, keywordIn } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 
 /** The trimming strategy of `XADD` and `XTRIM`. */
 export interface Trim {

@@ -8,12 +8,12 @@ import type { ConsumerGroup } from '../../types/streams/consumer-group.ts';
 import { ID_REPLY_BYTES, type Stream } from '../../types/streams/stream.ts';
 import { FIRST_ID, parseId, STREAM_IDS, type StreamId, writeId } from '../../types/streams/stream-id.ts';
 import { isIdleFor } from '../../types/streams/stream-values.ts';
-import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
 import { replyCount } from '../core/replies.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
+import { integerFrom, integerOf, isKeyword } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import {
   nextDeliveries,
   openStream,

@@ -13,12 +13,12 @@ import {
   type StreamId,
   writeId,
 } from '../../types/streams/stream-id.ts';
-import { integerOf, isKeyword, isSymbol } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
 import { replyCount } from '../core/replies.ts';
 import { stepInSlices } from '../core/time-slicing.ts';
+import { integerOf, isKeyword, isSymbol } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR, wrongArity } from '../syntax/errors.ts';
 import { openStream, parseIdRange, parseIds, STREAM_DEFAULTS, writeEntries, writeEntry } from './stream-command.ts';
 import { excessOf, trimStream } from './trim.ts';
 import { parseTrimOptions, type TrimOptions } from './trim-options.ts';

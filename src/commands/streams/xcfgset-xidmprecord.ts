@@ -1,9 +1,9 @@
 import { MAX_IDEMPOTENCY } from '../../protocol/rdb/streams.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { idAt, parseId } from '../../types/streams/stream-id.ts';
-import { integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
+import { integerOf, isKeyword } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import { openStream, REDIS_88_DEFAULTS } from './stream-command.ts';
 
 const NO_KEY = 'ERR no such key';

@@ -4,11 +4,11 @@ import type { ConsumerGroup } from '../../types/streams/consumer-group.ts';
 import { prepareRemoval, REFERENCE_POLICIES, type ReferencePolicy } from '../../types/streams/references.ts';
 import type { Stream } from '../../types/streams/stream.ts';
 import type { StreamId } from '../../types/streams/stream-id.ts';
-import { integerFrom, isKeyword, keywordIn } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
 import { eachInSlices, stepInSlices } from '../core/time-slicing.ts';
+import { integerFrom, isKeyword, keywordIn } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import { openStream, parseIds, REDIS_88_DEFAULTS } from './stream-command.ts';
 
 /** The reply for each ID. */

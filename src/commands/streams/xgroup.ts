@@ -6,12 +6,12 @@ import type { ConsumerGroup } from '../../types/streams/consumer-group.ts';
 import type { Stream } from '../../types/streams/stream.ts';
 import { parseId, parseIdOrEnd } from '../../types/streams/stream-id.ts';
 import { NEVER_ACTIVE, UNKNOWN } from '../../types/streams/stream-values.ts';
-import { integerOf, isKeyword, isSymbol } from '../core/arguments.ts';
 import { type DatasetCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { wrongSubcommandCall } from '../core/errors.ts';
 import { replyBoolean } from '../core/replies.ts';
+import { integerOf, isKeyword, isSymbol } from '../syntax/arguments.ts';
+import { wrongSubcommandCall } from '../syntax/errors.ts';
 import { openStream, quoteIn, requirePending, STREAM_DEFAULTS } from './stream-command.ts';
 
 const GROUP_DEFAULTS = { ...STREAM_DEFAULTS, keys: SECOND_ARGUMENT, flags: ['write'] } as const;

@@ -6,12 +6,12 @@ import { lagOf } from '../../types/streams/read-counter.ts';
 import { NODE_ENTRIES, type Stream } from '../../types/streams/stream.ts';
 import { FIRST_ID, textOfId } from '../../types/streams/stream-id.ts';
 import { activeMsOf, NEVER_ACTIVE, UNKNOWN } from '../../types/streams/stream-values.ts';
-import { integerOf, isKeyword } from '../core/arguments.ts';
 import { type DatasetCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { container } from '../core/container.ts';
-import { wrongSubcommandCall } from '../core/errors.ts';
-import { type ReplyFields, writeData, writeFields } from '../core/reply-map.ts';
 import { eachInSlices, stepInSlices, takeInSlices } from '../core/time-slicing.ts';
+import { integerOf, isKeyword } from '../syntax/arguments.ts';
+import { wrongSubcommandCall } from '../syntax/errors.ts';
+import { type ReplyFields, writeData, writeFields } from '../syntax/reply-map.ts';
 import { openStream, STREAM_DEFAULTS, writeEntry } from './stream-command.ts';
 import { refuseNamedGroup } from './xgroup.ts';
 

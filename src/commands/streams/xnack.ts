@@ -2,11 +2,11 @@ import { CommandError } from '../../protocol/resp/command-error.ts';
 import { MAX_INT64 } from '../../protocol/resp/int64.ts';
 import type { StreamId } from '../../types/streams/stream-id.ts';
 import { RELEASED } from '../../types/streams/stream-values.ts';
-import { integerFrom, integerOf, isKeyword, keywordIn } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { quote } from '../core/errors.ts';
 import { replyCount } from '../core/replies.ts';
 import { stepInSlices } from '../core/time-slicing.ts';
+import { integerFrom, integerOf, isKeyword, keywordIn } from '../syntax/arguments.ts';
+import { quote } from '../syntax/errors.ts';
 import { buildIndex, openStream, parseIds, REDIS_88_DEFAULTS, refuseGroup } from './stream-command.ts';
 
 /** How each mode changes the delivery count. */

@@ -4,12 +4,12 @@ import type { ConsumerGroup } from '../../types/streams/consumer-group.ts';
 import { CONSUMERS } from '../../types/streams/consumer-group.ts';
 import { LAST_ID, STREAM_IDS, textOfId, writeId } from '../../types/streams/stream-id.ts';
 import { isIdleFor, RELEASED } from '../../types/streams/stream-values.ts';
-import { integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
-import { writeData } from '../core/reply-map.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
+import { integerOf, isKeyword } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
+import { writeData } from '../syntax/reply-map.ts';
 import { type IdRange, openStream, parseIdRange, refuseGroup, STREAM_DEFAULTS } from './stream-command.ts';
 
 const XPENDING: DatasetCommand = {

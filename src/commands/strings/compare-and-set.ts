@@ -5,11 +5,11 @@ import { CommandError } from '../../protocol/resp/command-error.ts';
 import { bytesOf } from '../../storage/operations/detached-value.ts';
 import type { LiveValue } from '../../storage/operations/outcome.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
-import { keywordIn } from '../core/arguments.ts';
 import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
 import type { CrdtKeys, DatasetContext, KeyCommandContext } from '../core/context.ts';
-import { wrongArity } from '../core/errors.ts';
 import { replyBoolean, replyOkIfApplied, replyValue, replyValueBefore } from '../core/replies.ts';
+import { keywordIn } from '../syntax/arguments.ts';
+import { wrongArity } from '../syntax/errors.ts';
 import { COMPARISONS, type Comparison, type SetOptions } from './set-options.ts';
 
 /** The compare-and-set commands of Redis and Valkey. The comparison and the write must be atomic. */

@@ -1,8 +1,8 @@
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { NEVER } from '../../storage/records/record.ts';
-import { isKeyword, keywordIn } from '../core/arguments.ts';
-import { NOT_AN_INTEGER } from '../core/errors.ts';
 import { expiryAtMs, invalidExpireTime, OUT_OF_RANGE, TIME_OPTIONS, TIME_UNITS } from '../core/expiry-time.ts';
+import { isKeyword, keywordIn } from '../syntax/arguments.ts';
+import { NOT_AN_INTEGER } from '../syntax/errors.ts';
 
 /**
  * Parses the expiry options of SET and GETEX: at most one kind of time, or a keyword instead. Any of them may be

@@ -1,7 +1,6 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { Mutation } from '../../storage/operations/mutation.ts';
 import { NEVER } from '../../storage/records/record.ts';
-import { isKeyword } from '../core/arguments.ts';
 import {
   type Command,
   type DatasetCommand,
@@ -12,8 +11,9 @@ import {
 } from '../core/command.ts';
 import type { KeyCommandContext } from '../core/context.ts';
 import { lastOccurrences } from '../core/distinct-keys.ts';
-import { wrongArity } from '../core/errors.ts';
 import { replyOk, replyOkIfApplied, replyValue, replyValueBefore, replyValues } from '../core/replies.ts';
+import { isKeyword } from '../syntax/arguments.ts';
+import { wrongArity } from '../syntax/errors.ts';
 import { isDataset, setIf } from './compare-and-set.ts';
 import { isComparison, parseSetOptions } from './set-options.ts';
 

@@ -4,7 +4,7 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { requireString, STRING_COPIES } from '../../types/dataset/require-memory.ts';
 import type { Command, DatasetCommand, KeyCommand } from '../core/command.ts';
-import { NOT_AN_INTEGER, STRING_TOO_LONG } from '../core/errors.ts';
+import { NOT_AN_INTEGER, STRING_TOO_LONG } from '../syntax/errors.ts';
 import { STRING_DEFAULTS } from './get-set.ts';
 
 const PART_DEFAULTS = {

@@ -2,10 +2,10 @@ import { MIN_INT64, parseExactInt64, parseShortInteger } from '../../protocol/re
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { type Increment, type Sum, sumOf } from '../../storage/operations/increment.ts';
 import { latin1Of, MAX_NUMBER_BYTES } from '../../storage/records/counter-crdt.ts';
-import { truncatedText } from '../core/arguments.ts';
 import type { KeyCommand } from '../core/command.ts';
 import type { KeyCommandContext } from '../core/context.ts';
-import { NOT_AN_INTEGER } from '../core/errors.ts';
+import { truncatedText } from '../syntax/arguments.ts';
+import { NOT_AN_INTEGER } from '../syntax/errors.ts';
 import { STRING_DEFAULTS } from './get-set.ts';
 
 const COUNTER_DEFAULTS = {

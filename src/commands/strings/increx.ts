@@ -7,10 +7,10 @@ import { MAX_UNITS, parseFloatUnits } from '../../storage/operations/increment.t
 import { latin1Of, MAX_NUMBER_BYTES } from '../../storage/records/counter-crdt.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { KeyEvent } from '../../types/dataset/key-events.ts';
-import { keywordIn } from '../core/arguments.ts';
 import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
+import { keywordIn } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import { ExpiryOption } from './expiry-option.ts';
 
 /** Integers, or floats in the fixed-point units of `INCRBYFLOAT`. */

@@ -3,11 +3,11 @@ import { MAX_STRING_BYTES } from '../../protocol/redis/key-limits.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
-import { integerOf, isKeyword, keywordIn } from '../core/arguments.ts';
 import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
-import { writeData } from '../core/reply-map.ts';
+import { integerOf, isKeyword, keywordIn } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
+import { writeData } from '../syntax/reply-map.ts';
 import { CommonSubsequence } from './common-subsequence.ts';
 
 interface Options {

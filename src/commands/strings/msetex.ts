@@ -3,10 +3,10 @@ import { CommandError } from '../../protocol/resp/command-error.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { absolute } from '../../storage/records/deadline.ts';
 import { NEVER } from '../../storage/records/record.ts';
-import { keywordIn } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
+import { keywordIn } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import { ExpiryOption } from './expiry-option.ts';
 
 const MAX_KEY_COUNT = 2 ** 31 - 1;

@@ -1,5 +1,5 @@
-import { isKeyword, keywordIn } from '../core/arguments.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
+import { isKeyword, keywordIn } from '../syntax/arguments.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import { ExpiryOption } from './expiry-option.ts';
 
 /** Equal or not equal, to a value or to a digest. */

@@ -2,8 +2,8 @@ import type { Mutation } from '../../storage/operations/mutation.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { KeyCommand } from '../core/command.ts';
 import type { KeyCommandContext } from '../core/context.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
 import { replyApplied, replyOkIfApplied, replyValue, replyValueBefore } from '../core/replies.ts';
+import { SYNTAX_ERROR } from '../syntax/errors.ts';
 import { ExpiryOption, parseExpiry } from './expiry-option.ts';
 import { STRING_DEFAULTS } from './get-set.ts';
 

@@ -4,12 +4,12 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { ARGUMENT_BYTES, SMALL_REQUEST_BYTES } from '../../protocol/resp/request-cost.ts';
 import { type Command, type ConnectionCommand, EVERY_ARGUMENT, type PlainCommand } from '../core/command.ts';
-import type { Transaction } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
-import { CROSS_SLOT, needsStrong, notBootstrapped, WATCHED_ELSEWHERE } from '../core/errors.ts';
 import type { RegisteredCommand } from '../core/registered-command.ts';
-import type { ClusterPort } from '../server-interfaces/cluster.ts';
-import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
+import type { ClusterPort } from '../ports/cluster.ts';
+import type { Transaction } from '../ports/connection.ts';
+import type { KeyspacesPort } from '../ports/keyspaces.ts';
+import { CROSS_SLOT, needsStrong, notBootstrapped, WATCHED_ELSEWHERE } from '../syntax/errors.ts';
 
 /*
  * In a strong keyspace a transaction is atomic: the replicas run its commands on keys as one request, and the client's

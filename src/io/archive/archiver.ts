@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
-import type { ArchiveStatus } from '../../commands/server-interfaces/storage.ts';
+import type { ArchiveStatus } from '../../commands/ports/storage.ts';
 import type { DiskDone } from '../../lib/ports/disk.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { CACHES_KEY } from '../../node/persistence/node-table.ts';

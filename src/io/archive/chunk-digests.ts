@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { free } from '../../lib/own-bytes.ts';
-import { digestBytesOf } from '../../node/memory-plan.ts';
+import { digestBytesOf } from '../../node/options/memory-plan.ts';
 import { SYSTEM_PROCESS } from '../process/system-ports.ts';
 
 /** A slot has a tag, which is a hash of the key and never 0, and 96 bits of the SHA-256 of key and chunk. */

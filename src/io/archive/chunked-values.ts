@@ -11,7 +11,7 @@
 
 import { crc32 } from 'node:zlib';
 import { Actors } from '../../cluster/clocks/actors.ts';
-import { RecordReader } from '../../keyspaces/record-table.ts';
+import { RecordReader } from '../../engine-host/record-table.ts';
 import { assert } from '../../lib/assert.ts';
 import { free } from '../../lib/own-bytes.ts';
 import { RESERVED_FIRST_BYTE } from '../../lib/ports/disk.ts';

@@ -1,8 +1,8 @@
 // What the archive knows about the keys of a store.
 
-import { contentOfTable } from '../../keyspaces/strong/persistence/dataset-ids.ts';
 import { DiskTable } from '../../lib/ports/disk-tables.ts';
 import { CACHES_KEY, IDENTITY_KEY } from '../../node/persistence/node-table.ts';
+import { contentOfTable } from '../../strong/member/persistence/dataset-ids.ts';
 import type { BlockReader } from '../disk/batch-block.ts';
 
 /** The length of `shardPrefix`. */

@@ -1,11 +1,11 @@
 import { Actors } from '../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
-import { readFlush } from '../../keyspaces/leaderless/persistence/flush-table.ts';
-import { readStoredSummary } from '../../keyspaces/mirror/mirror-storage.ts';
-import { datasetPrefix } from '../../keyspaces/strong/persistence/dataset-ids.ts';
-import { decodeState } from '../../keyspaces/strong/persistence/replica-disk.ts';
-import { RecordCodec } from '../../keyspaces/wire/record-codec.ts';
+import { readFlush } from '../../dynamo/persistence/flush-table.ts';
+import { RecordCodec } from '../../engine-host/wire/record-codec.ts';
 import { DiskTable } from '../../lib/ports/disk-tables.ts';
+import { readStoredSummary } from '../../mirror/mirror-storage.ts';
+import { datasetPrefix } from '../../strong/member/persistence/dataset-ids.ts';
+import { decodeState } from '../../strong/member/persistence/replica-disk.ts';
 import { INTERNAL_INDEX } from '../../types/dataset/databases.ts';
 import type { BlockReader } from '../disk/batch-block.ts';
 import type { Flush } from './archive-file.ts';

@@ -1,5 +1,5 @@
-import { decodeState } from '../../keyspaces/strong/persistence/replica-disk.ts';
 import { DiskTable } from '../../lib/ports/disk-tables.ts';
+import { decodeState } from '../../strong/member/persistence/replica-disk.ts';
 import type { BlockReader } from '../disk/batch-block.ts';
 import { tableAt } from './entry-kinds.ts';
 

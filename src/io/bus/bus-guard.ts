@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import type { UserRules } from '../../commands/acl/user-rules.ts';
-import { DEFAULT_USER } from '../../commands/acl/users.ts';
+import type { UserRules } from '../../commands/permissions/user-rules.ts';
+import { DEFAULT_USER } from '../../commands/permissions/users.ts';
 import type { Config } from '../../config/config.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import type { SharedSettings } from '../../node/settings/shared-settings.ts';

@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
+import type { SettingProblem } from '../../commands/ports/settings.ts';
 import { IMMUTABLE } from '../../commands/server/config-set.ts';
-import type { SettingProblem } from '../../commands/server-interfaces/settings.ts';
 import type { Config } from '../../config/config.ts';
 import { configGet, syncsEveryWrite } from '../../config/config-get.ts';
 import { withKeyspaceSetting } from '../../config/keyspace-settings.ts';

@@ -1,5 +1,5 @@
 import { statfs } from 'node:fs/promises';
-import type { DiskSpace } from '../../node/vitals.ts';
+import type { DiskSpace } from '../../node/options/vitals.ts';
 
 /** The size of the file system that has this path, and what an unprivileged process may still write. @throws the system error. */
 export async function diskSpaceOf(path: string): Promise<DiskSpace> {

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
 import { extname } from 'node:path';
-import type { ReplicaVersion } from '../../commands/server-interfaces/replication.ts';
+import type { ReplicaVersion } from '../../commands/ports/replication.ts';
 import { keyViewOf, parseKey } from '../../node/console/key-view.ts';
 import { overviewOf } from '../../node/console/overview.ts';
 import { redisCliOf } from '../../node/console/shell-commands.ts';

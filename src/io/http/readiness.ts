@@ -1,10 +1,10 @@
-import type { Database, KeyedDatabase, StrongDatabase } from '../../keyspaces/database.ts';
-import { internalRequest } from '../../keyspaces/strong/requests/internal-request.ts';
+import type { Database, KeyedDatabase, StrongDatabase } from '../../engine/database.ts';
 import { milliseconds } from '../../lib/milliseconds.ts';
 import type { Node } from '../../node/node.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { errorIn } from '../../protocol/resp/encoded-reply.ts';
 import { errorOf, type Outcome } from '../../storage/operations/outcome.ts';
+import { internalRequest } from '../../strong/machine/requests/internal-request.ts';
 import { NO_MEMBER, whyNoKeyspaceResponds } from '../startup/readiness-rule.ts';
 
 const EXISTS = Buffer.from('exists');

@@ -4,7 +4,7 @@ import { performance } from 'node:perf_hooks';
 import { getHeapStatistics } from 'node:v8';
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { Random } from '../../lib/ports/random.ts';
-import type { ProcessFacts } from '../../node/node-options.ts';
+import type { ProcessFacts } from '../../node/options/node-options.ts';
 import { usableMemoryBytes } from './memory-limit.ts';
 import { residentBytes } from './resident-memory.ts';
 

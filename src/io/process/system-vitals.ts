@@ -1,6 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import { Histogram } from '../../lib/histogram.ts';
-import type { CertificateInfo, DiskSpace, Vitals } from '../../node/vitals.ts';
+import type { CertificateInfo, DiskSpace, Vitals } from '../../node/options/vitals.ts';
 import { diskSpaceOf } from '../disk/disk-space.ts';
 import { usableMemoryBytes } from './memory-limit.ts';
 

@@ -1,4 +1,4 @@
-import { DEFAULT_USER } from '../../commands/acl/users.ts';
+import { DEFAULT_USER } from '../../commands/permissions/users.ts';
 import type { Config } from '../../config/config.ts';
 import type { UsersByName } from '../../node/users/configured-users.ts';
 import { needsPassword } from '../../node/users/needs-password.ts';

@@ -1,6 +1,6 @@
 import type { Config } from '../../config/config.ts';
 import type { Log } from '../../lib/ports/log.ts';
-import { archiveBytesOf, type ProcessLimits } from '../../node/memory-plan.ts';
+import { archiveBytesOf, type ProcessLimits } from '../../node/options/memory-plan.ts';
 import { detectMemoryLimit, memoryLimitBytes } from '../process/memory-limit.ts';
 import { SYSTEM_PROCESS } from '../process/system-ports.ts';
 import { warnOfMemoryLimit } from './memory-warning.ts';

@@ -1,4 +1,4 @@
-import { LOADING } from '../../commands/core/errors.ts';
+import { LOADING } from '../../commands/syntax/errors.ts';
 import type { Disk } from '../../lib/ports/disk.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import type { BusAddress } from '../../lib/ports/outbox.ts';

@@ -1,6 +1,6 @@
 import type { Config } from '../../config/config.ts';
 import type { Log } from '../../lib/ports/log.ts';
-import { archiveBytesOf, baseBytesOf, DATA_FACTOR, fullBytesOf } from '../../node/memory-plan.ts';
+import { archiveBytesOf, baseBytesOf, DATA_FACTOR, fullBytesOf } from '../../node/options/memory-plan.ts';
 
 const MIB = 2 ** 20;
 

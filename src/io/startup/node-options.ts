@@ -1,7 +1,7 @@
 import type { Config } from '../../config/config.ts';
-import { withLiveLimits } from '../../keyspaces/policy.ts';
+import { withLiveLimits } from '../../engine-host/policy.ts';
 import type { BusAddress } from '../../lib/ports/outbox.ts';
-import { DEFAULT_ANTI_ENTROPY, DEFAULT_REPLICATION_LIMITS, type NodeOptions } from '../../node/node-options.ts';
+import { DEFAULT_ANTI_ENTROPY, DEFAULT_REPLICATION_LIMITS, type NodeOptions } from '../../node/options/node-options.ts';
 import type { BusOptions } from '../bus/bus.ts';
 import type { BusGuard } from '../bus/bus-guard.ts';
 import type { ClientAddresses, ClientServerOptions } from '../client-port/client-server.ts';

@@ -1,7 +1,7 @@
 import type { Disk } from '../../lib/ports/disk.ts';
 import type { Log } from '../../lib/ports/log.ts';
+import type { SettingEntry } from '../../node/messages/setting-messages.ts';
 import { NodeTable } from '../../node/persistence/node-table.ts';
-import type { SettingEntry } from '../../node/settings/setting-messages.ts';
 import { CorruptStoreError, DataDir } from './data-dir.ts';
 
 /**

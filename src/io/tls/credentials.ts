@@ -7,7 +7,7 @@ import {
   type SecureVersion,
 } from 'node:tls';
 import type { TlsConfig, TlsFiles } from '../../config/config.ts';
-import type { CertificateInfo } from '../../node/vitals.ts';
+import type { CertificateInfo } from '../../node/options/vitals.ts';
 import { fileError, type NamedFile, readCaCertificates, readKeyPair, TlsError } from './pem-files.ts';
 
 /** One validated set of certificates and keys, ready for handshakes. */

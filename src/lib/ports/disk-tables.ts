@@ -1,6 +1,6 @@
 /**
  * The first byte of every key on a node's disk names the table. Each table defines the rest of the key. The tables 128
- * to 191 hold further datasets of strong keyspaces (`keyspaces/strong/persistence/dataset-ids.ts`).
+ * to 191 hold further datasets of strong keyspaces (`strong/member/persistence/dataset-ids.ts`).
  */
 export const DiskTable = {
   /** The node's own state: cluster, ring, clock. */

@@ -1,15 +1,15 @@
 import { Peer } from '../../cluster/peers/peer.ts';
 import { awaitReachable, type PollPorts, Polls } from '../../cluster/peers/polls.ts';
 import { endpointWith, runLocalQuery } from '../../commands/connection/client-queries.ts';
-import type { Connection } from '../../commands/core/connection.ts';
-import type { Server } from '../../commands/core/server.ts';
-import type { ClientQuery, ClientQueryResponse } from '../../commands/server-interfaces/clients.ts';
+import type { ClientQuery, ClientQueryResponse } from '../../commands/ports/clients.ts';
+import type { Connection } from '../../commands/ports/connection.ts';
+import type { Server } from '../../commands/ports/server.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { PER_SLICE } from '../../lib/time-slices.ts';
 import type { ScriptCache } from '../../scripting/scripts/script-cache.ts';
-import type { ClientMessage } from './client-messages.ts';
+import type { ClientMessage } from '../messages/client-messages.ts';
 
 export interface ClientQueriesPorts extends PollPorts {
   /** The timeout since the last response. */

@@ -1,10 +1,10 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { type PollPorts, Polls } from '../../cluster/peers/polls.ts';
-import type { ExplainSubject, ReplicaVersion } from '../../commands/server-interfaces/replication.ts';
-import { type Database, keysOf } from '../../keyspaces/database.ts';
+import type { ExplainSubject, ReplicaVersion } from '../../commands/ports/replication.ts';
+import { type Database, keysOf } from '../../engine/database.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
-import type { ExplainMessage } from './explain-messages.ts';
+import type { ExplainMessage } from '../messages/explain-messages.ts';
 
 export interface ExplainerPorts extends PollPorts {
   /** The timeout since the last response. */

@@ -1,4 +1,4 @@
-import { DEFAULT_USER, type Users } from '../../commands/acl/users.ts';
+import { DEFAULT_USER, type Users } from '../../commands/permissions/users.ts';
 
 /** An authenticated user of the HTTP port. */
 export interface HttpUser {

@@ -1,17 +1,17 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { allMembers } from '../../cluster/topology/topology.ts';
 import { rangesInRegionOf, servedRanges } from '../../commands/cluster/cluster-slots.ts';
-import type { Membership, ServerNode, ServerSlotRange } from '../../commands/server-interfaces/cluster.ts';
-import type { ServerShards } from '../../commands/server-interfaces/replication.ts';
-import type { Database } from '../../keyspaces/database.ts';
+import type { Membership, ServerNode, ServerSlotRange } from '../../commands/ports/cluster.ts';
+import type { ServerShards } from '../../commands/ports/replication.ts';
+import type { Database } from '../../engine/database.ts';
 import { bisect } from '../../lib/bisect.ts';
 import { type HashKey, halfSipHash } from '../../lib/half-sip-hash.ts';
 import type { NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
 import { inRegion } from '../../lib/region.ts';
 import { countSlots } from '../../protocol/redis/slots.ts';
-import type { Cluster } from '../cluster.ts';
-import type { ClusterMember } from '../cluster-member.ts';
-import type { NodeOptions } from '../node-options.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { ClusterMember } from '../member/cluster-member.ts';
+import type { NodeOptions } from '../options/node-options.ts';
 
 interface KeyspaceView {
   readonly version: number;

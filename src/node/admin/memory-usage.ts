@@ -1,8 +1,8 @@
-import type { Server } from '../../commands/core/server.ts';
-import type { ServerMemory } from '../../commands/server-interfaces/stats.ts';
+import type { Server } from '../../commands/ports/server.ts';
+import type { ServerMemory } from '../../commands/ports/stats.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
-import { fullBytesOf, workingLimitsOf } from '../memory-plan.ts';
-import type { NodeOptions, ProcessFacts } from '../node-options.ts';
+import { fullBytesOf, workingLimitsOf } from '../options/memory-plan.ts';
+import type { NodeOptions, ProcessFacts } from '../options/node-options.ts';
 
 /** The sampling interval for the peak. `INFO` takes samples too. */
 const INTERVAL_MS = 1_000;

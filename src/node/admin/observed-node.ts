@@ -1,5 +1,5 @@
-import type { Server } from '../../commands/core/server.ts';
-import type { NodeStatus } from '../node-status.ts';
+import type { Server } from '../../commands/ports/server.ts';
+import type { NodeStatus } from '../member/node-status.ts';
 import type { Clients } from '../sessions/clients.ts';
 
 /** The parts of a node that the console and the metrics read. */

@@ -3,7 +3,7 @@ import { type PollPorts, Polls } from '../../cluster/peers/polls.ts';
 import { NO_REMOTE_BACKUP } from '../../commands/coterie/backup.ts';
 import type { BackupResult } from '../../lib/ports/disk.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
-import type { BackupMessage } from './backup-messages.ts';
+import type { BackupMessage } from '../messages/backup-messages.ts';
 
 export interface RemoteBackupsPorts extends PollPorts {
   /** Undefined if no member has this name. */

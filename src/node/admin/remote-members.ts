@@ -1,6 +1,6 @@
-import type { AntiEntropyAge, HintBacklog } from '../../keyspaces/engine-stats.ts';
+import type { AntiEntropyAge, HintBacklog } from '../../engine-host/engine-stats.ts';
 import type { RemoteMember } from '../../lib/remote-regions.ts';
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../cluster/cluster.ts';
 
 /** The state of replication from this node to each member of another region. */
 export function remoteMembersOf(cluster: Cluster | undefined): readonly RemoteMember[] {

@@ -1,9 +1,9 @@
-import type { Membership, ServerNode } from '../../commands/server-interfaces/cluster.ts';
-import type { ServerShards } from '../../commands/server-interfaces/replication.ts';
-import { ALL_SLOTS, ROOT_SHARD } from '../../keyspaces/strong/shards/shard-map.ts';
-import type { StrongCommands } from '../../keyspaces/strong-request.ts';
+import type { Membership, ServerNode } from '../../commands/ports/cluster.ts';
+import type { ServerShards } from '../../commands/ports/replication.ts';
+import type { StrongCommands } from '../../engine-host/strong-request.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
+import { ALL_SLOTS, ROOT_SHARD } from '../../strong/machine/shards/shard-map.ts';
 import type { Announcements } from './announcements.ts';
 import { EndpointLayout, type LayoutShard } from './endpoint-layout.ts';
 

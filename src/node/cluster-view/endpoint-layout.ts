@@ -1,5 +1,5 @@
 import { isLive } from '../../commands/cluster/cluster-slots.ts';
-import type { ClusterEndpoint, ServerNode } from '../../commands/server-interfaces/cluster.ts';
+import type { ClusterEndpoint, ServerNode } from '../../commands/ports/cluster.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { SLOT_COUNT, type SlotRange } from '../../protocol/redis/slots.ts';
 

@@ -1,12 +1,12 @@
 import { isLive } from '../../commands/cluster/cluster-slots.ts';
-import type { Connection } from '../../commands/core/connection.ts';
-import { CROSS_SLOT } from '../../commands/core/errors.ts';
-import type { ClusterEndpoint, ClusterView, Membership, ServerNode } from '../../commands/server-interfaces/cluster.ts';
+import type { ClusterEndpoint, ClusterView, Membership, ServerNode } from '../../commands/ports/cluster.ts';
+import type { Connection } from '../../commands/ports/connection.ts';
+import { CROSS_SLOT } from '../../commands/syntax/errors.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { type DatabaseRange, keyspaceWith, lastDbOf } from '../../protocol/redis/databases.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
-import type { NodeOptions, NodePorts } from '../node-options.ts';
-import type { NodeStatus } from '../node-status.ts';
+import type { NodeStatus } from '../member/node-status.ts';
+import type { NodeOptions, NodePorts } from '../options/node-options.ts';
 import type { SharedSettings } from '../settings/shared-settings.ts';
 import { Announcements } from './announcements.ts';
 import { CurrentLayout } from './current-layout.ts';

@@ -1,11 +1,11 @@
 import { stampAt } from '../../cluster/clocks/hybrid-clock.ts';
-import type { ReplicaVersion } from '../../commands/server-interfaces/replication.ts';
+import type { ReplicaVersion } from '../../commands/ports/replication.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { splitInlineArguments } from '../../protocol/resp/inline-arguments.ts';
+import { escapeBytes } from '../reporting/escape-bytes.ts';
+import type { KeyView, ReplicaView } from '../reporting/views.ts';
 import { listOf, verb } from './diagnosis/phrases.ts';
-import { escapeBytes } from './escape-bytes.ts';
 import { shellWord } from './shell-commands.ts';
-import type { KeyView, ReplicaView } from './views.ts';
 
 /** Parses a key typed by a user: verbatim, or in double quotes with `redis-cli` escapes, such as `"a\xff"`. */
 export function parseKey(text: string): Buffer {

@@ -1,12 +1,12 @@
-import type { ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
+import type { ServerKeyspace } from '../../commands/ports/keyspaces.ts';
 import { quantileMicros } from '../../lib/histogram.ts';
 import { sum } from '../../lib/sum.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
+import type { KeyspaceReport } from '../messages/report-messages.ts';
 import type { Node } from '../node.ts';
-import { addCounts } from './add-counts.ts';
+import { addCounts } from '../reporting/add-counts.ts';
+import type { GroupView, KeyspaceView, Margin } from '../reporting/views.ts';
 import type { Member } from './member-view.ts';
-import type { KeyspaceReport } from './report-messages.ts';
-import type { GroupView, KeyspaceView, Margin } from './views.ts';
 
 /** Consecutive slots with the same replicas. */
 interface ReplicaRange {

@@ -1,10 +1,10 @@
-import type { ServerNode } from '../../commands/server-interfaces/cluster.ts';
+import type { ServerNode } from '../../commands/ports/cluster.ts';
 import { inRegion } from '../../lib/region.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
+import type { Report } from '../messages/report-messages.ts';
 import type { Node } from '../node.ts';
-import type { Report } from './report-messages.ts';
-import type { ReportState } from './reports.ts';
-import type { NodeView } from './views.ts';
+import type { ReportState } from '../reporting/reports.ts';
+import type { NodeView } from '../reporting/views.ts';
 
 /** An older report is stale. Pages poll every 2 s, so a member may be one second late. */
 const STALE_AFTER_MS = 3_000;

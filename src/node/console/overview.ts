@@ -3,14 +3,22 @@ import { regionOf } from '../../lib/region.ts';
 import { maxKnown, remoteRegionsOf } from '../../lib/remote-regions.ts';
 import { sum } from '../../lib/sum.ts';
 import type { HttpUser } from '../admin/http-auth.ts';
+import { type GroupReport, REPORT_LIMITS, type Report } from '../messages/report-messages.ts';
 import type { Node } from '../node.ts';
+import { escapeBytes } from '../reporting/escape-bytes.ts';
+import type {
+  ClusterView,
+  GroupView,
+  Overview,
+  RegionsView,
+  RingView,
+  SlowView,
+  VoterView,
+} from '../reporting/views.ts';
 import { diagnose } from './diagnosis/diagnose.ts';
-import { escapeBytes } from './escape-bytes.ts';
 import { keyspaceViewOf } from './keyspace-view.ts';
 import { type Member, membersOf } from './member-view.ts';
-import { type GroupReport, REPORT_LIMITS, type Report } from './report-messages.ts';
 import { redisCliOf } from './shell-commands.ts';
-import type { ClusterView, GroupView, Overview, RegionsView, RingView, SlowView, VoterView } from './views.ts';
 
 export interface Reader extends Pick<HttpUser, 'name' | 'hasLoggedIn'> {
   readonly maySeeSlowCommands: boolean;

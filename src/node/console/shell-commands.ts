@@ -1,7 +1,7 @@
-import { DEFAULT_USER } from '../../commands/acl/users.ts';
-import type { Server } from '../../commands/core/server.ts';
+import { DEFAULT_USER } from '../../commands/permissions/users.ts';
+import type { Server } from '../../commands/ports/server.ts';
 import type { HttpUser } from '../admin/http-auth.ts';
-import type { Address } from './views.ts';
+import type { Address } from '../reporting/views.ts';
 
 /** Quotes a word for a POSIX shell. Operators paste these commands, so all user or peer input must go through here. */
 export function shellWord(text: string): string {

@@ -1,11 +1,11 @@
-import type { SavedFile } from '../../commands/server-interfaces/saves.ts';
-import type { Database } from '../../keyspaces/database.ts';
-import type { KeyspaceCopy } from '../../keyspaces/keyspace-copy.ts';
-import { FIRST_MAP } from '../../keyspaces/strong/shards/shard-map.ts';
-import type { ChangeCount } from '../../keyspaces/strong/snapshot/change-counts.ts';
-import { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
+import type { SavedFile } from '../../commands/ports/saves.ts';
+import type { Database } from '../../engine/database.ts';
+import type { KeyspaceCopy } from '../../engine-host/keyspace-copy.ts';
 import type { FoundDump } from '../../lib/ports/dump-files.ts';
 import { sum } from '../../lib/sum.ts';
+import type { ChangeCount } from '../../strong/keyspace/snapshot/change-counts.ts';
+import { StrongKeyspace } from '../../strong/keyspace/strong-keyspace.ts';
+import { FIRST_MAP } from '../../strong/machine/shards/shard-map.ts';
 import type { SaveRule } from './save-settings.ts';
 
 /** After a failure, the rules wait this long, as in Redis. */

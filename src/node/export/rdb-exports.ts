@@ -1,9 +1,9 @@
-import type { Connection } from '../../commands/core/connection.ts';
 import { TABLE } from '../../commands/execution/command-lookup.ts';
-import type { RdbRequest } from '../../commands/server-interfaces/saves.ts';
+import type { Connection } from '../../commands/ports/connection.ts';
+import type { RdbRequest } from '../../commands/ports/saves.ts';
 import { randomHex } from '../../lib/random.ts';
-import type { NodePorts } from '../node-options.ts';
-import type { NodeStatus } from '../node-status.ts';
+import type { NodeStatus } from '../member/node-status.ts';
+import type { NodePorts } from '../options/node-options.ts';
 import type { Clients } from '../sessions/clients.ts';
 import { missingReplica } from './rdb-snapshot.ts';
 import { RdbTransfer } from './rdb-transfer.ts';

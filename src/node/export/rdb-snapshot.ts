@@ -1,15 +1,15 @@
-import { NO_REPLICA, type RdbRequest } from '../../commands/server-interfaces/saves.ts';
-import type { Database, StrongDatabase } from '../../keyspaces/database.ts';
-import { CopyError, type KeyspaceCopy, WAITING } from '../../keyspaces/keyspace-copy.ts';
-import { isSharded } from '../../keyspaces/strong/shards/shard-map.ts';
-import { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
+import { NO_REPLICA, type RdbRequest } from '../../commands/ports/saves.ts';
+import type { Database, StrongDatabase } from '../../engine/database.ts';
+import { CopyError, type KeyspaceCopy, WAITING } from '../../engine-host/keyspace-copy.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import { EXPIRING_HASH, EXPIRING_HASH_VERSION } from '../../protocol/rdb/expiring-hashes.ts';
 import { type KeyOutput, RdbFileOutput } from '../../protocol/rdb/file-output.ts';
 import { WARNINGS_FIELD } from '../../protocol/rdb/file-warnings.ts';
 import { WRITTEN_VERSION } from '../../protocol/rdb/payload.ts';
 import { CHECKPOINT_KEY } from '../../protocol/redis/key-limits.ts';
-import { hiddenKeysProblem } from '../hidden-databases.ts';
+import { StrongKeyspace } from '../../strong/keyspace/strong-keyspace.ts';
+import { isSharded } from '../../strong/machine/shards/shard-map.ts';
+import { hiddenKeysProblem } from '../cluster/hidden-databases.ts';
 import { type Pause, RETRYING, ScannedKeys } from './scanned-keys.ts';
 import { UnloadableKeys } from './unloadable-keys.ts';
 

@@ -1,6 +1,6 @@
-import type { RdbRequest } from '../../commands/server-interfaces/saves.ts';
-import type { Database } from '../../keyspaces/database.ts';
-import { CopyError } from '../../keyspaces/keyspace-copy.ts';
+import type { RdbRequest } from '../../commands/ports/saves.ts';
+import type { Database } from '../../engine/database.ts';
+import { CopyError } from '../../engine-host/keyspace-copy.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import type { Session } from '../sessions/session.ts';

@@ -1,14 +1,14 @@
 import { ANY_LENGTH, transactionOf } from '../../commands/core/key-operation.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
-import { PAGED, PLAIN } from '../../keyspaces/crdt/paged-dumps.ts';
-import type { KeyedDatabase } from '../../keyspaces/database.ts';
-import { CopyError, WAITING } from '../../keyspaces/keyspace-copy.ts';
+import type { KeyedDatabase } from '../../engine/database.ts';
+import { CopyError, WAITING } from '../../engine-host/keyspace-copy.ts';
 import { EXPIRING_HASH } from '../../protocol/rdb/expiring-hashes.ts';
 import type { KeyOutput } from '../../protocol/rdb/file-output.ts';
 import { Payload } from '../../protocol/rdb/payload.ts';
 import { ENCODING } from '../../protocol/rdb/value-output.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { bulkIn, errorIn, isErrorReply, statusIn } from '../../protocol/resp/encoded-reply.ts';
+import { PAGED, PLAIN } from '../../records/crdt/paged-dumps.ts';
 import { END_OF_KEYS, FIRST_POSITION, type ScanPosition } from '../../storage/operations/key-page.ts';
 import { errorOf, isCollection, type Outcome } from '../../storage/operations/outcome.ts';
 import { NEVER } from '../../storage/records/record.ts';

@@ -1,8 +1,8 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { awaitReachable, type PollPorts, Polls } from '../../cluster/peers/polls.ts';
-import type { ClientConnection } from '../sessions/client-connection.ts';
-import type { SessionSubscriptions } from '../sessions/session-subscriptions.ts';
-import type { FeedMessage, FeedName } from './feed-messages.ts';
+import type { ClientConnection } from '../connection/client-connection.ts';
+import type { SessionSubscriptions } from '../connection/session-subscriptions.ts';
+import type { FeedMessage, FeedName } from '../messages/feed-messages.ts';
 
 export interface FeedPorts extends PollPorts {
   /** The timeout since the last response. */

@@ -1,13 +1,13 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
-import type { Connection, TrackingOptions } from '../../commands/core/connection.ts';
-import type { Tracking } from '../../commands/server-interfaces/clients.ts';
-import type { Database } from '../../keyspaces/database.ts';
-import type { OriginOf } from '../../keyspaces/keyspace-events.ts';
+import type { Tracking } from '../../commands/ports/clients.ts';
+import type { Connection, TrackingOptions } from '../../commands/ports/connection.ts';
+import type { Database } from '../../engine/database.ts';
+import type { OriginOf } from '../../engine-host/keyspace-events.ts';
 import { totalLength } from '../../lib/sum.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import type { KeyWatcher } from '../../storage/observers.ts';
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../cluster/cluster.ts';
 import type { HeldMessages } from '../pubsub/held-messages.ts';
 import { Feed, type FeedPorts, type FeedSession } from './feed.ts';
 import { TrackingClients } from './tracking-clients.ts';

@@ -1,8 +1,8 @@
-import type { Connection } from '../../commands/core/connection.ts';
-import { redact } from '../../commands/core/redaction.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
-import type { Monitoring } from '../../commands/server-interfaces/clients.ts';
+import type { Monitoring } from '../../commands/ports/clients.ts';
+import type { Connection } from '../../commands/ports/connection.ts';
+import { redact } from '../../commands/syntax/redaction.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { Push } from '../pubsub/subscriber.ts';

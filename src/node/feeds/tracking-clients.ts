@@ -1,5 +1,5 @@
-import type { Connection, TrackingOptions } from '../../commands/core/connection.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import type { Connection, TrackingOptions } from '../../commands/ports/connection.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
 import type { FeedSession } from './feed.ts';
 import { invalidate, reportBrokenRedirect } from './invalidation.ts';

@@ -1,5 +1,5 @@
 import type { MemberStatus } from '../../cluster/failure-detector/member.ts';
-import type { ServerMoves } from '../../commands/server-interfaces/cluster.ts';
+import type { ServerMoves } from '../../commands/ports/cluster.ts';
 import { regionOf } from '../../lib/region.ts';
 import type { RemoteRegion } from '../../lib/remote-regions.ts';
 import { fromInfo, type Metric, type Sample } from './metric.ts';

@@ -1,5 +1,5 @@
-import type { FeedGauges } from '../../commands/server-interfaces/replication.ts';
-import { escapeBytes } from '../console/escape-bytes.ts';
+import type { FeedGauges } from '../../commands/ports/replication.ts';
+import { escapeBytes } from '../reporting/escape-bytes.ts';
 import type { Metric } from './metric.ts';
 
 /** Metrics of the change feeds in this node's replicas. A keyspace has at most 64, which bounds their labels. */

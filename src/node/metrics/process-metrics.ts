@@ -1,4 +1,4 @@
-import type { ArchiveStatus, StoragePort } from '../../commands/server-interfaces/storage.ts';
+import type { ArchiveStatus, StoragePort } from '../../commands/ports/storage.ts';
 import type { Metric } from './metric.ts';
 
 /** The process, its disk and its certificates. */

@@ -1,4 +1,4 @@
-import type { ServerGroup } from '../../commands/server-interfaces/replication.ts';
+import type { ServerGroup } from '../../commands/ports/replication.ts';
 import { fromInfo, type Metric, type Sample } from './metric.ts';
 import type { Scrape } from './scrape.ts';
 

@@ -1,7 +1,7 @@
-import type { ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
-import type { FeedGauges, ServerGroup } from '../../commands/server-interfaces/replication.ts';
-import type { ServerMemory } from '../../commands/server-interfaces/stats.ts';
-import type { EngineGauges, ReplicationLag } from '../../keyspaces/engine-stats.ts';
+import type { ServerKeyspace } from '../../commands/ports/keyspaces.ts';
+import type { FeedGauges, ServerGroup } from '../../commands/ports/replication.ts';
+import type { ServerMemory } from '../../commands/ports/stats.ts';
+import type { EngineGauges, ReplicationLag } from '../../engine-host/engine-stats.ts';
 import { type RemoteRegion, remoteRegionsOf } from '../../lib/remote-regions.ts';
 import { keyspaceWith } from '../../protocol/redis/databases.ts';
 import type { Node } from '../node.ts';

@@ -1,5 +1,5 @@
-import type { Database } from '../../keyspaces/database.ts';
-import type { FlushPort } from '../../keyspaces/durability.ts';
+import type { Database } from '../../engine/database.ts';
+import type { FlushPort } from '../../engine-host/durability.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import type { Disk, DiskFailure, ReadProgress } from '../../lib/ports/disk.ts';
 import type { Log } from '../../lib/ports/log.ts';

@@ -9,9 +9,9 @@ import {
   regionConflictOf,
   type Topology,
 } from '../../cluster/topology/topology.ts';
-import { Durability, IN_MEMORY } from '../../keyspaces/durability.ts';
-import type { EngineStorage, Recovered, StoragePorts } from '../../keyspaces/engine-storage.ts';
-import type { DurabilityMode } from '../../keyspaces/policy.ts';
+import { Durability, IN_MEMORY } from '../../engine-host/durability.ts';
+import type { EngineStorage, Recovered, StoragePorts } from '../../engine-host/engine-storage.ts';
+import type { DurabilityMode } from '../../engine-host/policy.ts';
 import type { Histogram } from '../../lib/histogram.ts';
 import { nodeOfActor } from '../../lib/identifier.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
@@ -28,9 +28,9 @@ import type { BusAddress, NodeName } from '../../lib/ports/outbox.ts';
 import type { Rewrite, RewriteBudget } from '../../lib/rewrite.ts';
 import { lastDbOf } from '../../protocol/redis/databases.ts';
 import { restoreGroup, type StoredGroup } from '../../raft/host/group-log.ts';
-import type { Cluster } from '../cluster.ts';
-import { hiddenKeysProblem } from '../hidden-databases.ts';
-import type { SettingEntry } from '../settings/setting-messages.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import { hiddenKeysProblem } from '../cluster/hidden-databases.ts';
+import type { SettingEntry } from '../messages/setting-messages.ts';
 import { NodeDisk, type NodeDiskOptions } from './node-disk.ts';
 import { NodeTable, type StoredKeyspace, type StoredNode } from './node-table.ts';
 import { SetAsideReplicas } from './set-aside-replicas.ts';

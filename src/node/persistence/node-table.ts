@@ -4,7 +4,7 @@ import { FORMER_ACTORS } from '../../cluster/failure-detector/member-table.ts';
 import { DEFAULT_TOKENS } from '../../cluster/ring/tokens.ts';
 import type { ClusterIdentity } from '../../cluster/topology/topology.ts';
 import { parseCluster } from '../../cluster/topology/topology-wire.ts';
-import type { Completeness } from '../../keyspaces/engine-storage.ts';
+import type { Completeness } from '../../engine-host/engine-storage.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
 import { nodeOfActor } from '../../lib/identifier.ts';
 import * as wire from '../../lib/message-schemas.ts';
@@ -13,7 +13,7 @@ import { DiskTable } from '../../lib/ports/disk-tables.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import type { Rewrite, RewriteBudget } from '../../lib/rewrite.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
-import { parseSettingEntry, type SettingEntry } from '../settings/setting-messages.ts';
+import { parseSettingEntry, type SettingEntry } from '../messages/setting-messages.ts';
 import { type Lineage, type Mark, parseLineage, parseMark } from './lineage.ts';
 
 /** The node's own metadata on disk. */

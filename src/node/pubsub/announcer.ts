@@ -1,7 +1,7 @@
 import { maxRoundTripMs, type Peer } from '../../cluster/peers/peer.ts';
-import type { InterestNotice } from '../../keyspaces/wire/pubsub-messages.ts';
 import { Fifo } from '../../lib/fifo.ts';
-import { SlotCounts } from '../sessions/slot-counts.ts';
+import { SlotCounts } from '../../protocol/redis/slot-counts.ts';
+import type { InterestNotice } from '../messages/pubsub-messages.ts';
 import { Interest } from './interest.ts';
 
 /** An unacknowledged notice is retransmitted after this time, plus the round trip to another region. */

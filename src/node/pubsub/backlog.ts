@@ -1,6 +1,6 @@
-import { BODY_THRESHOLD_BYTES } from '../../keyspaces/wire/message-type.ts';
-import type { Publication } from '../../keyspaces/wire/pubsub-messages.ts';
+import { BODY_THRESHOLD_BYTES } from '../../engine-host/wire/message-type.ts';
 import { Fifo } from '../../lib/fifo.ts';
+import type { Publication } from '../messages/pubsub-messages.ts';
 
 /** A publication before it has its position in a member's stream. */
 export type Unsent = Omit<Publication, 'stream' | 'longBefore'>;

@@ -1,12 +1,12 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
-import { type CatchingUp, decodeCauses, NODE_LANE } from '../../keyspaces/causes.ts';
+import { type CatchingUp, decodeCauses, NODE_LANE } from '../../engine-host/causes.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../cluster/cluster.ts';
 
 export interface HoldingPorts {
   readonly clock: Clock;

@@ -1,6 +1,6 @@
-import type { InterestNotice } from '../../keyspaces/wire/pubsub-messages.ts';
 import { SlotSet } from '../../protocol/redis/slot-set.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
+import type { InterestNotice } from '../messages/pubsub-messages.ts';
 
 /** The slots in which one node has subscribers. An over-approximation, since a slot has many channels. */
 export class Interest {

@@ -1,5 +1,5 @@
-import type { Publication } from '../../keyspaces/wire/pubsub-messages.ts';
 import { Fifo } from '../../lib/fifo.ts';
+import type { Publication } from '../messages/pubsub-messages.ts';
 import { sizeOf } from './backlog.ts';
 
 /** The limit on bytes held back behind a long publication, which can take minutes to arrive. */

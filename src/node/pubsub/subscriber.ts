@@ -1,5 +1,5 @@
-import type { Permissions } from '../../commands/acl/permissions.ts';
-import type { SubscriptionKind } from '../../commands/pubsub/subscriptions.ts';
+import type { Permissions } from '../../commands/permissions/permissions.ts';
+import type { SubscriptionKind } from '../../commands/ports/subscriptions.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 

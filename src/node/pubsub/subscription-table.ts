@@ -1,7 +1,7 @@
-import { matchesGlobExactly } from '../../commands/core/glob.ts';
-import type { CensusSource } from '../../commands/pubsub/census.ts';
-import type { SubscriptionKind } from '../../commands/pubsub/subscriptions.ts';
-import { type EventSubject, subjectOfEvent } from '../../keyspaces/keyspace-events.ts';
+import type { CensusSource } from '../../commands/ports/census.ts';
+import type { SubscriptionKind } from '../../commands/ports/subscriptions.ts';
+import { matchesGlobExactly } from '../../commands/syntax/glob.ts';
+import { type EventSubject, subjectOfEvent } from '../../engine-host/keyspace-events.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { type Message, PatternMessage } from './message.ts';
 import type { Subscriber } from './subscriber.ts';

@@ -1,14 +1,14 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
-import type { Membership, Sentinel, ServerNode } from '../../commands/server-interfaces/cluster.ts';
-import type { StrongDatabase } from '../../keyspaces/database.ts';
+import type { Membership, Sentinel, ServerNode } from '../../commands/ports/cluster.ts';
+import type { StrongDatabase } from '../../engine/database.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import type { BusAddress } from '../../lib/ports/outbox.ts';
 import { keyspaceWith } from '../../protocol/redis/databases.ts';
-import type { Cluster } from '../cluster.ts';
-import type { NodeOptions } from '../node-options.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { NodeOptions } from '../options/node-options.ts';
 import type { Session } from '../sessions/session.ts';
-import { reachesMajority } from '../users/user-changes.ts';
+import { reachesMajority } from '../sessions/user-changes.ts';
 
 const SWITCH_MASTER = Buffer.from('+switch-master');
 

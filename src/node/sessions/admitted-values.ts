@@ -1,4 +1,4 @@
-import { evictionPolicyOf, type KeyspacePolicy } from '../../keyspaces/policy.ts';
+import { evictionPolicyOf, type KeyspacePolicy } from '../../engine-host/policy.ts';
 import { admittedBytesOf, type Mutation } from '../../storage/operations/mutation.ts';
 
 /**

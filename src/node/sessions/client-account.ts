@@ -1,10 +1,10 @@
-import type { RequestSource } from '../../keyspaces/strong-request.ts';
+import type { RequestSource } from '../../engine-host/strong-request.ts';
 import { REPLY_COPIES } from '../../lib/copy-factors.ts';
 import { Reservation } from '../../lib/working-memory.ts';
 import { SMALL_REQUEST_BYTES } from '../../protocol/resp/request-cost.ts';
-import type { ClientConnection, ClientSocket } from './client-connection.ts';
+import type { ClientConnection, ClientSocket } from '../connection/client-connection.ts';
+import type { ReplyQueue } from '../connection/reply-queue.ts';
 import { HeldArguments } from './held-arguments.ts';
-import type { ReplyQueue } from './reply-queue.ts';
 import type { SessionEnvironment } from './session-environment.ts';
 
 /** Requests that are queued for a strong keyspace wait while their client has this many unread bytes. */

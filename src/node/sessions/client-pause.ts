@@ -1,6 +1,6 @@
-import type { Transaction } from '../../commands/core/connection.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import type { PausedCommands } from '../../commands/server-interfaces/clients.ts';
+import type { PausedCommands } from '../../commands/ports/clients.ts';
+import type { Transaction } from '../../commands/ports/connection.ts';
 
 /** `CLIENT PAUSE`: holds back all commands of this node's clients, or only those that may write. */
 export class ClientPause {

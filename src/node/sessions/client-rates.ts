@@ -1,4 +1,4 @@
-import type { ClientCounters } from './client-counters.ts';
+import type { ClientCounters } from '../connection/client-counters.ts';
 
 /** As in Redis: the average of 16 samples, taken every 100 ms. */
 const SAMPLES = 16;

@@ -1,9 +1,9 @@
 import type { Caller } from '../../commands/core/caller.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import { isRun, type Selection, type StrongRequest, type WatchedKey } from '../../keyspaces/strong-request.ts';
+import { isRun, type Selection, type StrongRequest, type WatchedKey } from '../../engine-host/strong-request.ts';
 import { isErrorReply, writeReply } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
-import type { PendingReply, ReplyQueue } from './reply-queue.ts';
+import type { PendingReply, ReplyQueue } from '../connection/reply-queue.ts';
 
 /** The rest of a transaction of which the replicas run only a part. */
 export interface Remainder {

@@ -1,10 +1,10 @@
 import type { CommandContext } from '../../commands/core/context.ts';
-import { redact } from '../../commands/core/redaction.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import { redact } from '../../commands/syntax/redaction.ts';
 import type { QueuedTransaction } from '../../commands/transactions/multi-exec.ts';
-import type { ClientConnection } from './client-connection.ts';
-import type { CommandLatency } from './command-latencies.ts';
-import type { ReplyTimer } from './reply-queue.ts';
+import type { ClientConnection } from '../connection/client-connection.ts';
+import type { CommandLatency } from '../connection/command-latencies.ts';
+import type { ReplyTimer } from '../connection/reply-queue.ts';
 import type { SessionEnvironment } from './session-environment.ts';
 
 interface RecordedSession {

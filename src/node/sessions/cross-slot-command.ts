@@ -1,8 +1,6 @@
-import { needsStrong } from '../../commands/core/errors.ts';
 import type { KeyCopy, Transaction } from '../../commands/core/key-operation.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import { VERSIONS } from '../../keyspaces/crdt/observed-fields.ts';
-import { argumentsOf, type FollowUp, isRemoval, splitFollowUps } from '../../keyspaces/transactions/follow-ups.ts';
+import { needsStrong } from '../../commands/syntax/errors.ts';
 import { forEachLimit } from '../../lib/for-each-limit.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { ENCODING } from '../../protocol/rdb/value-output.ts';
@@ -10,6 +8,8 @@ import { keyName } from '../../protocol/redis/key-limits.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { bulkIn, elementsIn, errorIn, integerIn } from '../../protocol/resp/encoded-reply.ts';
 import { afterChanges } from '../../protocol/resp/partial-errors.ts';
+import { VERSIONS } from '../../records/crdt/observed-fields.ts';
+import { argumentsOf, type FollowUp, isRemoval, splitFollowUps } from '../../records/transactions/follow-ups.ts';
 import { errorOf, type Outcome } from '../../storage/operations/outcome.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { WRONG_TYPE } from '../../storage/records/value-type.ts';

@@ -1,13 +1,13 @@
 import { keyspaceOf } from '../../commands/connection/keyspace-of-connection.ts';
 import type { CommandContext, KeyspaceAccess } from '../../commands/core/context.ts';
-import type { Server } from '../../commands/core/server.ts';
+import type { Server } from '../../commands/ports/server.ts';
 import type { QueuedTransaction } from '../../commands/transactions/multi-exec.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
-import type { ClientConnection } from './client-connection.ts';
+import type { ClientConnection } from '../connection/client-connection.ts';
+import { SessionSubscriptions } from '../connection/session-subscriptions.ts';
 import { QueuedCommands } from './queued-commands.ts';
 import type { SessionEnvironment } from './session-environment.ts';
 import type { SessionKeys } from './session-keys.ts';
-import { SessionSubscriptions } from './session-subscriptions.ts';
 import type { SessionParts, SlotTransactions } from './slot-transactions.ts';
 import { SplitTransaction } from './split-transaction.ts';
 import type { StrongSession } from './strong-session.ts';

@@ -1,11 +1,5 @@
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import type {
-  HotKeyMetric,
-  HotKeyOptions,
-  HotKeyReport,
-  HotKeyTracking,
-  Usage,
-} from '../../commands/server-interfaces/stats.ts';
+import type { HotKeyMetric, HotKeyOptions, HotKeyReport, HotKeyTracking, Usage } from '../../commands/ports/stats.ts';
 import { HeavyHitters } from '../../lib/heavy-hitters.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import { SeededRandom } from '../../lib/seeded-random.ts';

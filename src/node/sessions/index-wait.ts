@@ -1,9 +1,9 @@
-import { isKeyword } from '../../commands/core/arguments.ts';
-import type { Transaction } from '../../commands/core/connection.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
-import type { StrongDatabase } from '../../keyspaces/database.ts';
-import type { KeyspacePolicy } from '../../keyspaces/policy.ts';
-import { type SearchCall, type Selection, selectionOf } from '../../keyspaces/strong-request.ts';
+import type { Transaction } from '../../commands/ports/connection.ts';
+import { isKeyword } from '../../commands/syntax/arguments.ts';
+import type { StrongDatabase } from '../../engine/database.ts';
+import type { KeyspacePolicy } from '../../engine-host/policy.ts';
+import { type SearchCall, type Selection, selectionOf } from '../../engine-host/strong-request.ts';
 import { keyspaceWith } from '../../protocol/redis/databases.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { errorIn } from '../../protocol/resp/encoded-reply.ts';

@@ -1,10 +1,10 @@
-import { NO_MEMORY_FOR_REPLY, replyTooLong } from '../../commands/core/errors.ts';
 import { isWrite, type KeyOperation, valueBytesOf } from '../../commands/core/key-operation.ts';
+import { NO_MEMORY_FOR_REPLY, replyTooLong } from '../../commands/syntax/errors.ts';
 import { Fifo } from '../../lib/fifo.ts';
+import type { SlotCounts } from '../../protocol/redis/slot-counts.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
 import { isCollection, type Outcome, type OutcomeSink, READ_NOTHING } from '../../storage/operations/outcome.ts';
 import type { ClientAccount } from './client-account.ts';
-import type { SlotCounts } from './slot-counts.ts';
 
 /** What a command needs from its connection. */
 export interface MultiKeyHost {

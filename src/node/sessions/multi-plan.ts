@@ -1,9 +1,9 @@
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import { AFFECTS_LATER } from '../../commands/transactions/multi-exec.ts';
-import { MAX_FIELDS, MAX_KEYS_OF_TRANSACTION } from '../../keyspaces/crdt/limits.ts';
 import { totalLength } from '../../lib/sum.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
+import { MAX_FIELDS, MAX_KEYS_OF_TRANSACTION } from '../../records/crdt/limits.ts';
 
 /*
  * Outside of strong keyspaces, a `MULTI` is one transaction for each of its slots. Each starts at the position of its

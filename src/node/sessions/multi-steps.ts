@@ -1,8 +1,8 @@
-import { NO_MEMORY_FOR_REPLY } from '../../commands/core/errors.ts';
-import { isBeyondLimit } from '../../keyspaces/transactions/limit-errors.ts';
+import { NO_MEMORY_FOR_REPLY } from '../../commands/syntax/errors.ts';
 import { totalLength } from '../../lib/sum.ts';
 import { elementsIn, errorReply } from '../../protocol/resp/encoded-reply.ts';
 import { afterChanges } from '../../protocol/resp/partial-errors.ts';
+import { isBeyondLimit } from '../../records/transactions/limit-errors.ts';
 import { errorOf, type Outcome } from '../../storage/operations/outcome.ts';
 import type { ClientAccount } from './client-account.ts';
 import type { MultiPlan, Part } from './multi-plan.ts';

@@ -1,13 +1,13 @@
-import type { KeyspaceSelection } from '../../commands/core/connection.ts';
 import type { KeyOperation } from '../../commands/core/key-operation.ts';
 import { ANY_LENGTH, argumentCountOf, isWrite } from '../../commands/core/key-operation.ts';
-import { namesFields } from '../../keyspaces/crdt/named-fields.ts';
-import type { KeyedDatabase } from '../../keyspaces/database.ts';
-import type { KeyspaceEvents } from '../../keyspaces/keyspace-events.ts';
-import { hasShortReply, Runs } from '../../keyspaces/runs.ts';
-import type { SessionState } from '../../keyspaces/session-state.ts';
+import type { KeyspaceSelection } from '../../commands/ports/connection.ts';
+import type { KeyedDatabase } from '../../engine/database.ts';
+import type { KeyspaceEvents } from '../../engine-host/keyspace-events.ts';
+import type { SessionState } from '../../engine-host/session-state.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
+import { namesFields } from '../../records/crdt/named-fields.ts';
+import { hasShortReply, Runs } from '../../records/runs.ts';
 import { isCollection, type Outcome, type OutcomeSink } from '../../storage/operations/outcome.ts';
 import { OPERATION_COST, type SharedBudget, type Waiter } from './shared-budget.ts';
 

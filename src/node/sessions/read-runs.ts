@@ -1,14 +1,14 @@
 import { ANY_LENGTH, type KeyOperation, type SlotTransaction } from '../../commands/core/key-operation.ts';
-import type { KeyedDatabase, TentativeReader, TentativeReads } from '../../keyspaces/database.ts';
+import type { KeyedDatabase, TentativeReader, TentativeReads } from '../../engine/database.ts';
 import type { ReplicaCount } from '../../lib/replica-count.ts';
+import type { SlotCounts } from '../../protocol/redis/slot-counts.ts';
 import { isErrorReply, writeReply } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
-import type { ClientCounters } from './client-counters.ts';
+import type { ClientCounters } from '../connection/client-counters.ts';
+import type { PendingReply, ReplyQueue } from '../connection/reply-queue.ts';
+import type { SelectedKeyspace } from '../connection/selected-keyspace.ts';
 import type { OperationWindow } from './operation-window.ts';
-import type { PendingReply, ReplyQueue } from './reply-queue.ts';
-import type { SelectedKeyspace } from './selected-keyspace.ts';
 import { OPERATION_COST, type SharedBudget } from './shared-budget.ts';
-import type { SlotCounts } from './slot-counts.ts';
 
 /** The parts of a connection that its runs use. */
 export interface ReadRunHost {

@@ -1,22 +1,22 @@
-import type { CommandFailures } from '../../commands/core/command-failures.ts';
-import type { CommandTable } from '../../commands/core/command-table.ts';
-import type { Server } from '../../commands/core/server.ts';
-import type { LatencySpikes } from '../../commands/server/latency-spikes.ts';
+import type { CommandFailures } from '../../commands/dispatch/command-failures.ts';
+import type { CommandTable } from '../../commands/dispatch/command-table.ts';
+import type { LatencySpikes } from '../../commands/ports/latency-spikes.ts';
+import type { Server } from '../../commands/ports/server.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
 import type { BlockPool } from '../../protocol/resp/block-pool.ts';
+import type { InitialState } from '../connection/client-connection.ts';
+import type { ClientCounters } from '../connection/client-counters.ts';
+import type { CommandLatencies } from '../connection/command-latencies.ts';
+import type { KeyspaceDirectory } from '../connection/observed-versions.ts';
+import type { ReplyMemory } from '../connection/reply-memory.ts';
+import type { RequestMemory } from '../connection/request-memory.ts';
 import type { KeyTracking } from '../feeds/key-tracking.ts';
 import type { Monitors } from '../feeds/monitors.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
 import type { AccessTimes } from './access-times.ts';
-import type { InitialState } from './client-connection.ts';
-import type { ClientCounters } from './client-counters.ts';
 import type { ClientPause } from './client-pause.ts';
-import type { CommandLatencies } from './command-latencies.ts';
 import type { HotKeys } from './hot-keys.ts';
-import type { KeyspaceDirectory } from './observed-versions.ts';
 import type { WindowHost } from './operation-window.ts';
-import type { ReplyMemory } from './reply-memory.ts';
-import type { RequestMemory } from './request-memory.ts';
 import type { SlowLog } from './slow-log.ts';
 
 /** The node's working memory, and the parts that its clients' traffic holds. */

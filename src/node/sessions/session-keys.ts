@@ -8,10 +8,11 @@ import {
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { replyValue } from '../../commands/core/replies.ts';
 import { SLICE_SIZE } from '../../commands/core/time-slicing.ts';
-import { type KeyedDatabase, NEEDS_PEERS, type TentativeReader } from '../../keyspaces/database.ts';
-import type { SessionState } from '../../keyspaces/session-state.ts';
+import { type KeyedDatabase, NEEDS_PEERS, type TentativeReader } from '../../engine/database.ts';
+import type { SessionState } from '../../engine-host/session-state.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import { isLfu } from '../../protocol/redis/eviction-policy.ts';
+import { SlotCounts } from '../../protocol/redis/slot-counts.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { writeReply } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
@@ -29,15 +30,14 @@ import type {
   WritesReply,
   Written,
 } from '../../types/dataset/dataset-keys.ts';
+import type { ReplyQueue } from '../connection/reply-queue.ts';
+import type { SelectedKeyspace } from '../connection/selected-keyspace.ts';
 import type { ClientAccount } from './client-account.ts';
 import { firstReadMaxBytes, MultiKeyCommand, type MultiKeyHost } from './multi-key-command.ts';
 import { OperationWindow } from './operation-window.ts';
 import { ReadRuns } from './read-runs.ts';
-import type { ReplyQueue } from './reply-queue.ts';
-import type { SelectedKeyspace } from './selected-keyspace.ts';
 import type { SessionEnvironment } from './session-environment.ts';
 import { SetRun } from './set-run.ts';
-import { SlotCounts } from './slot-counts.ts';
 
 /**
  * A connection's access to keys. If the local store can serve a command, it replies synchronously without allocating.

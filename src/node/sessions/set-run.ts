@@ -1,7 +1,7 @@
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { errorOf, type Outcome } from '../../storage/operations/outcome.ts';
-import type { PendingReply, ReplyQueue } from './reply-queue.ts';
+import type { PendingReply, ReplyQueue } from '../connection/reply-queue.ts';
 
 /**
  * Consecutive plain `SET`s of one socket read, from the first that cannot be acknowledged at once. They have one

@@ -1,5 +1,5 @@
-import type { Connection } from '../../commands/core/connection.ts';
-import type { SlowCommand, SlowCommands } from '../../commands/server-interfaces/stats.ts';
+import type { Connection } from '../../commands/ports/connection.ts';
+import type { SlowCommand, SlowCommands } from '../../commands/ports/stats.ts';
 import { ownCopy } from '../../lib/own-bytes.ts';
 
 /** As in Redis: an entry has at most 32 arguments, and 128 bytes of each. */

@@ -1,14 +1,13 @@
 import type { Blocking } from '../../commands/core/blocking.ts';
 import type { Caller } from '../../commands/core/caller.ts';
-import type { Transaction } from '../../commands/core/connection.ts';
 import type { StrongTransactions } from '../../commands/core/context.ts';
-import { WATCHED_ELSEWHERE } from '../../commands/core/errors.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import type { Server } from '../../commands/core/server.ts';
 import { isOnScripts, knownCommand } from '../../commands/execution/command-lookup.ts';
+import type { Transaction } from '../../commands/ports/connection.ts';
+import type { Server } from '../../commands/ports/server.ts';
+import { WATCHED_ELSEWHERE } from '../../commands/syntax/errors.ts';
 import type { QueuedTransaction } from '../../commands/transactions/multi-exec.ts';
-import type { StrongDatabase } from '../../keyspaces/database.ts';
-import { internalRequest } from '../../keyspaces/strong/requests/internal-request.ts';
+import type { StrongDatabase } from '../../engine/database.ts';
 import {
   ABANDONED,
   argumentsIn,
@@ -19,7 +18,7 @@ import {
   type SearchCall,
   type StrongCommands,
   type WatchedKey,
-} from '../../keyspaces/strong-request.ts';
+} from '../../engine-host/strong-request.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
@@ -33,12 +32,13 @@ import {
   writeReply,
 } from '../../protocol/resp/encoded-reply.ts';
 import { withSettings } from '../../search/query-settings.ts';
-import type { ClientConnection } from './client-connection.ts';
+import { internalRequest } from '../../strong/machine/requests/internal-request.ts';
+import type { ClientConnection } from '../connection/client-connection.ts';
+import type { CommandLatency } from '../connection/command-latencies.ts';
+import type { ReplyQueue } from '../connection/reply-queue.ts';
 import { ClientRequest, type Remainder, type RequestOwner } from './client-request.ts';
-import type { CommandLatency } from './command-latencies.ts';
 import { HeldArguments } from './held-arguments.ts';
 import { IndexWait } from './index-wait.ts';
-import type { ReplyQueue } from './reply-queue.ts';
 
 type StrongServer = Pick<Server, 'renames' | 'clusterEnabled' | 'clusterView' | 'membership' | 'setting' | 'wallMs'>;
 

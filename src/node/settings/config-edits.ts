@@ -3,7 +3,7 @@ import type { Clock } from '../../lib/ports/clock.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { sha256Hex } from '../../lib/sha.ts';
-import { MAX_VALUE_LENGTH, type SettingEntry } from './setting-messages.ts';
+import { MAX_VALUE_LENGTH, type SettingEntry } from '../messages/setting-messages.ts';
 import type { SharedSettings } from './shared-settings.ts';
 
 /** The shared setting with a node's record. It sorts after the users, which a joining node needs first. */

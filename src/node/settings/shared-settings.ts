@@ -1,6 +1,11 @@
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
-import { compareStamps, MAX_ENTRIES_PER_MESSAGE, type SettingEntry, type SettingMessage } from './setting-messages.ts';
+import {
+  compareStamps,
+  MAX_ENTRIES_PER_MESSAGE,
+  type SettingEntry,
+  type SettingMessage,
+} from '../messages/setting-messages.ts';
 
 /** An unacknowledged message is retransmitted after this time, plus the round trip to another region. */
 const RESEND_MS = 100;

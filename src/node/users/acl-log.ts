@@ -1,4 +1,4 @@
-import type { AclLogEntry, AclLogEvent, DenialLog } from '../../commands/acl/users.ts';
+import type { AclLogEntry, AclLogEvent, DenialLog } from '../../commands/permissions/users.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 
 /** As in Redis: identical denials within this time are grouped, if the entry is among the last ten. */

@@ -1,14 +1,14 @@
 import { lineOf, shownLineOf } from '../../commands/acl/acl-file.ts';
-import { MAX_RULE_BYTES, UserRules } from '../../commands/acl/user-rules.ts';
-import { DEFAULT_USER, type Login, type User, type Users } from '../../commands/acl/users.ts';
-import type { CommandTable } from '../../commands/core/command-table.ts';
+import type { CommandTable } from '../../commands/dispatch/command-table.ts';
+import { MAX_RULE_BYTES, UserRules } from '../../commands/permissions/user-rules.ts';
+import { DEFAULT_USER, type Login, type User, type Users } from '../../commands/permissions/users.ts';
 import { toUtf8 } from '../../lib/own-bytes.ts';
 import type { AclFile } from '../../lib/ports/acl-file.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { sha256Hex } from '../../lib/sha.ts';
+import { compareStamps, type SettingEntry } from '../messages/setting-messages.ts';
 import type { Overridable } from '../settings/config-edits.ts';
-import { compareStamps, type SettingEntry } from '../settings/setting-messages.ts';
 import type { SharedSettings } from '../settings/shared-settings.ts';
 import { AclLog } from './acl-log.ts';
 import { readUsers, type UsersByName, withDefaultUser, withoutLineBreak } from './configured-users.ts';

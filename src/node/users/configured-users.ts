@@ -1,7 +1,7 @@
 import { parseAclFile } from '../../commands/acl/acl-file.ts';
-import { UserRules } from '../../commands/acl/user-rules.ts';
-import { DEFAULT_USER } from '../../commands/acl/users.ts';
-import type { CommandTable } from '../../commands/core/command-table.ts';
+import type { CommandTable } from '../../commands/dispatch/command-table.ts';
+import { UserRules } from '../../commands/permissions/user-rules.ts';
+import { DEFAULT_USER } from '../../commands/permissions/users.ts';
 import { toUtf8 } from '../../lib/own-bytes.ts';
 import type { AclFile } from '../../lib/ports/acl-file.ts';
 import { sha256Hex } from '../../lib/sha.ts';

@@ -1,4 +1,4 @@
-import { DEFAULT_USER } from '../../commands/acl/users.ts';
+import { DEFAULT_USER } from '../../commands/permissions/users.ts';
 import type { UsersByName } from './configured-users.ts';
 
 /**

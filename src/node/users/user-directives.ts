@@ -1,5 +1,5 @@
-import type { UserRules } from '../../commands/acl/user-rules.ts';
-import { DEFAULT_USER } from '../../commands/acl/users.ts';
+import type { UserRules } from '../../commands/permissions/user-rules.ts';
+import { DEFAULT_USER } from '../../commands/permissions/users.ts';
 
 export const REQUIREPASS = 'requirepass';
 const USER = 'user ';

@@ -17,13 +17,13 @@ export function keyName(key: Uint8Array): string {
 export const REDELIVERY_KEY = Buffer.from('coterie:unconfirmed');
 
 /**
- * The progress of `coterie import --follow`, in its lowest target database (`io/transfer/follow/checkpoint.ts`).
+ * The progress of `coterie import --follow`, in its lowest target database (`tools/follow/checkpoint.ts`).
  */
 export const CHECKPOINT_KEY = Buffer.from('coterie:import-checkpoint');
 
 /**
- * Begins the names of the temporary keys of an import or a restore (`io/transfer/fenced-writer.ts`,
- * `io/transfer/value-restorer.ts`).
+ * Begins the names of the temporary keys of an import or a restore (`tools/fenced-writer.ts`,
+ * `tools/value-restorer.ts`).
  */
 export const RESTORE_PREFIX = 'coterie-restore:';
 

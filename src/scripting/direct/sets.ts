@@ -1,6 +1,6 @@
-import { isKeyword } from '../../commands/core/arguments.ts';
 import type { CommandKeys } from '../../commands/execution/command-keys.ts';
 import { scoreRange } from '../../commands/sorted-sets/member-range.ts';
+import { isKeyword } from '../../commands/syntax/arguments.ts';
 import { parseShortInteger } from '../../protocol/resp/int64.ts';
 import { DECLINED, type DirectHandlers } from './direct-handler.ts';
 

@@ -1,9 +1,9 @@
-import { isSymbol } from '../../commands/core/arguments.ts';
 import { SLICE_SIZE } from '../../commands/core/time-slicing.ts';
 import type { CommandKeys } from '../../commands/execution/command-keys.ts';
 import { trimmedCount } from '../../commands/streams/trim.ts';
 import { parseTrimOptions, type Trim } from '../../commands/streams/trim-options.ts';
 import { newId } from '../../commands/streams/xadd-xrange.ts';
+import { isSymbol } from '../../commands/syntax/arguments.ts';
 import { STAR } from '../../protocol/resp/ascii.ts';
 import { Stream } from '../../types/streams/stream.ts';
 import { textOfId } from '../../types/streams/stream-id.ts';

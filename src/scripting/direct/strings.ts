@@ -1,6 +1,6 @@
-import { isKeyword } from '../../commands/core/arguments.ts';
 import { expiryAtMs, OUT_OF_RANGE } from '../../commands/core/expiry-time.ts';
 import type { CommandKeys } from '../../commands/execution/command-keys.ts';
+import { isKeyword } from '../../commands/syntax/arguments.ts';
 import { parseShortInteger } from '../../protocol/resp/int64.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { copyOf } from '../lua/stack-reader.ts';

@@ -1,8 +1,8 @@
-import { maxTextBytesIn, textOf } from '../../commands/core/arguments.ts';
 import type { FunctionAccess, LibraryPolicy, ListedLibraries } from '../../commands/core/context.ts';
-import { matchesGlob } from '../../commands/core/glob.ts';
 import type { Executor } from '../../commands/execution/executor.ts';
 import { checkPayload } from '../../commands/keys/payload-check.ts';
+import { maxTextBytesIn, textOf } from '../../commands/syntax/arguments.ts';
+import { matchesGlob } from '../../commands/syntax/glob.ts';
 import { ownCopy } from '../../lib/own-bytes.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { LIBRARY } from '../../protocol/rdb/file-items.ts';

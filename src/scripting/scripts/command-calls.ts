@@ -1,7 +1,7 @@
-import { KEY_TOO_LONG } from '../../commands/core/errors.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import type { Executor } from '../../commands/execution/executor.ts';
+import { KEY_TOO_LONG } from '../../commands/syntax/errors.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { MAX_KEY_BYTES } from '../../protocol/redis/key-limits.ts';
 import { FIRST_VERSION, type LogVersion, NEWEST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';

@@ -1,5 +1,5 @@
 import type { Executor } from '../../commands/execution/executor.ts';
-import type { ScriptKind } from '../../commands/server-interfaces/keyspaces.ts';
+import type { ScriptKind } from '../../commands/ports/keyspaces.ts';
 import { COST } from '../../lib/time-slices.ts';
 import { NO_WORKING_LIMITS } from '../../lib/working-memory.ts';
 import { type LogVersion, NEWEST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';

@@ -1,7 +1,7 @@
-import { maxTextBytesIn } from '../../commands/core/arguments.ts';
 import type { ScriptAccess } from '../../commands/core/context.ts';
-import { NOT_AN_INTEGER } from '../../commands/core/errors.ts';
 import type { CommandKeys } from '../../commands/execution/command-keys.ts';
+import { maxTextBytesIn } from '../../commands/syntax/arguments.ts';
+import { NOT_AN_INTEGER } from '../../commands/syntax/errors.ts';
 import { SOURCE_COPIES } from '../../lib/copy-factors.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { keysAndArguments } from './call-arguments.ts';

@@ -1,4 +1,4 @@
-import { matchesKeyPattern } from '../../commands/core/glob.ts';
+import { matchesKeyPattern } from '../../commands/syntax/glob.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { COST, type Pace } from '../../lib/time-slices.ts';

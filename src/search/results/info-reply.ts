@@ -1,4 +1,4 @@
-import { Double, type ReplyData, type ReplyFields, writeData } from '../../commands/core/reply-map.ts';
+import { Double, type ReplyData, type ReplyFields, writeData } from '../../commands/syntax/reply-map.ts';
 import { sum } from '../../lib/sum.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { Cursors } from '../aggregate/cursors.ts';

@@ -1,4 +1,4 @@
-import { MAX_REPLY_BYTES, replyTooLong } from '../../commands/core/errors.ts';
+import { MAX_REPLY_BYTES, replyTooLong } from '../../commands/syntax/errors.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { REPLY_COPIES } from '../../lib/copy-factors.ts';

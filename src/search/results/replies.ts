@@ -1,4 +1,4 @@
-import { MAX_REPLY_BYTES, replyTooLong } from '../../commands/core/errors.ts';
+import { MAX_REPLY_BYTES, replyTooLong } from '../../commands/syntax/errors.ts';
 import { REPLY_COPIES } from '../../lib/copy-factors.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { Pace } from '../../lib/time-slices.ts';

@@ -1,4 +1,4 @@
-import { MirrorEngine } from '../../keyspaces/mirror/mirror-engine.ts';
+import { MirrorEngine } from '../../mirror/mirror-engine.ts';
 import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
 import type { Report } from '../violation.ts';
 import type { SimProcess } from '../world/sim-process.ts';

@@ -1,4 +1,4 @@
-import { LOST } from '../../keyspaces/leaderless/sessions/witness-search.ts';
+import { LOST } from '../../dynamo/sessions/witness-search.ts';
 import { isLocal, SIMULATED_KEYSPACES } from '../options.ts';
 import type { Report } from '../violation.ts';
 import type { OperationObserver } from '../workloads/history.ts';

@@ -1,8 +1,8 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
-import type { CrdtCollections } from '../../keyspaces/crdt/crdt-collections.ts';
-import { LeaderlessEngine } from '../../keyspaces/leaderless/leaderless-engine.ts';
-import { MirrorEngine } from '../../keyspaces/mirror/mirror-engine.ts';
+import { LeaderlessEngine } from '../../dynamo/leaderless-engine.ts';
+import { MirrorEngine } from '../../mirror/mirror-engine.ts';
 import type { Node } from '../../node/node.ts';
+import type { CrdtCollections } from '../../records/crdt/crdt-collections.ts';
 import type { RecordStore } from '../../storage/record-store.ts';
 
 /** A node's replica of a leaderless or mirror keyspace, for checkers that inspect its store. */

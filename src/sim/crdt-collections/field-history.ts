@@ -1,5 +1,5 @@
-import { EXPIRY_NAME, nameOf } from '../../keyspaces/crdt/field-names.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
+import { EXPIRY_NAME, nameOf } from '../../records/crdt/field-names.ts';
 import type { CrdtType } from '../../storage/records/value-type.ts';
 import { keyId, type SimKey } from '../checkers/stored-key.ts';
 import type { Scope } from '../regions/quorum-scopes.ts';

@@ -1,4 +1,4 @@
-import type { KeyspacePolicy } from '../../keyspaces/policy.ts';
+import type { KeyspacePolicy } from '../../engine-host/policy.ts';
 import type { Report, ViolationKind } from '../violation.ts';
 import {
   CONTESTED,

@@ -1,6 +1,8 @@
 import { type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
-import { writesInDeletion } from '../../keyspaces/crdt/deletion-crdt.ts';
-import { cutoffOf, hasPassed, type Lifetime, lifetimeIn, resolveLifetimes } from '../../keyspaces/crdt/expiry-crdt.ts';
+import type { KeyspacePolicy } from '../../engine-host/policy.ts';
+import { clientKeyOf, fieldKeyOf, isFieldKey, isFieldMapKey, nameIn } from '../../lib/field-key.ts';
+import { writesInDeletion } from '../../records/crdt/deletion-crdt.ts';
+import { cutoffOf, hasPassed, type Lifetime, lifetimeIn, resolveLifetimes } from '../../records/crdt/expiry-crdt.ts';
 import {
   expiryNameOf,
   fieldIn,
@@ -8,9 +10,7 @@ import {
   isExpiryName,
   registerIn,
   typeOfName,
-} from '../../keyspaces/crdt/field-names.ts';
-import type { KeyspacePolicy } from '../../keyspaces/policy.ts';
-import { clientKeyOf, fieldKeyOf, isFieldKey, isFieldMapKey, nameIn } from '../../lib/field-key.ts';
+} from '../../records/crdt/field-names.ts';
 import { latin1Of } from '../../storage/records/counter-crdt.ts';
 import { NEVER, type StoredRecord } from '../../storage/records/record.ts';
 import type { CrdtType } from '../../storage/records/value-type.ts';

@@ -1,4 +1,4 @@
-import { LOST } from '../../keyspaces/leaderless/sessions/witness-search.ts';
+import { LOST } from '../../dynamo/sessions/witness-search.ts';
 import { randomElement, randomFraction } from '../../lib/random.ts';
 import type { SeededRandom } from '../../lib/seeded-random.ts';
 import { CLOCKS_MS } from '../checkers/flushes.ts';

@@ -1,8 +1,8 @@
-import { MirrorEngine } from '../../keyspaces/mirror/mirror-engine.ts';
-import { MessageType } from '../../keyspaces/wire/message-type.ts';
+import { MessageType } from '../../engine-host/wire/message-type.ts';
 import { assert } from '../../lib/assert.ts';
 import { randomElement, shuffled } from '../../lib/random.ts';
 import { SeededRandom } from '../../lib/seeded-random.ts';
+import { MirrorEngine } from '../../mirror/mirror-engine.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { NO_FAULTS } from '../faults/fault-kinds.ts';
 import type { SimProcess } from '../world/sim-process.ts';

@@ -6,7 +6,7 @@ import { type ClusterMember, clusterMember } from '../../cluster/topology/cluste
 import type { NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
 import { randomBelow, randomChance, randomHex } from '../../lib/random.ts';
 import { SeededRandom } from '../../lib/seeded-random.ts';
-import { decodeControl, encodeControl } from '../../node/control-messages.ts';
+import { decodeControl, encodeControl } from '../../node/member/control-messages.ts';
 import { VirtualTime } from '../world/virtual-clock.ts';
 import { FRAME_HEADER_BYTES } from '../world/virtual-network.ts';
 

@@ -1,6 +1,6 @@
-import { ROOT_SHARD } from '../../keyspaces/strong/shards/shard-map.ts';
 import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomElement, randomFraction } from '../../lib/random.ts';
+import { ROOT_SHARD } from '../../strong/machine/shards/shard-map.ts';
 import { Simulation } from '../simulation.ts';
 import type { Violation } from '../violation.ts';
 import type { Behaviour, Checker, Pace, Request, Workload } from '../workloads/workload.ts';

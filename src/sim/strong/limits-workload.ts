@@ -1,6 +1,6 @@
 import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomChance, randomElement, randomFraction, randomLogUniform } from '../../lib/random.ts';
-import type { ProcessLimits } from '../../node/memory-plan.ts';
+import type { ProcessLimits } from '../../node/options/memory-plan.ts';
 import { EVICTION_POLICIES, type EvictionPolicy, isVolatile } from '../../protocol/redis/eviction-policy.ts';
 import { evictedKeysOf } from '../cache-limits.ts';
 import { Simulation } from '../simulation.ts';

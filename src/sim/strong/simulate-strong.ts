@@ -1,6 +1,6 @@
-import { REPLICAS_DIFFER } from '../../keyspaces/strong/state-machine/state-digests.ts';
 import { randomFraction } from '../../lib/random.ts';
 import { MAX_SHARDS } from '../../protocol/redis/databases.ts';
+import { REPLICAS_DIFFER } from '../../strong/member/state-digests.ts';
 import { type ClientOperation, checkLinearizability } from '../checkers/linearizability.ts';
 import { isReading, outcomeOf } from '../checkers/linearizability-history.ts';
 import { historyBySlot } from '../checkers/slot-history.ts';

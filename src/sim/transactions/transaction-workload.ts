@@ -1,4 +1,4 @@
-import type { KeyspacePolicy } from '../../keyspaces/policy.ts';
+import type { KeyspacePolicy } from '../../engine-host/policy.ts';
 import { randomBelow, randomChance, randomElement, randomFraction } from '../../lib/random.ts';
 import type { SeededRandom } from '../../lib/seeded-random.ts';
 import { isTypeError } from '../checkers/availability.ts';

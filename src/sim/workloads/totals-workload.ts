@@ -1,11 +1,11 @@
 import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
-import { nameOf } from '../../keyspaces/crdt/field-names.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import { nodeOfActor } from '../../lib/identifier.ts';
 import { randomChance, randomFraction } from '../../lib/random.ts';
 import type { SeededRandom } from '../../lib/seeded-random.ts';
 import { sum } from '../../lib/sum.ts';
 import { textOfUnits } from '../../protocol/redis/decimals.ts';
+import { nameOf } from '../../records/crdt/field-names.ts';
 import { NO_RECORD } from '../../storage/record-store.ts';
 import { type ActorTotal, isRaise } from '../../storage/records/counter-crdt.ts';
 import { type SimKey, toSimKey } from '../checkers/stored-key.ts';

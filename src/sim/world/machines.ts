@@ -1,4 +1,4 @@
-import { ReplicationCounters } from '../../keyspaces/leaderless/keyspace/counters.ts';
+import { ReplicationCounters } from '../../dynamo/keyspace/counters.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import type { Random } from '../../lib/ports/random.ts';
 import { randomFraction } from '../../lib/random.ts';

@@ -10,7 +10,7 @@
  * totals. A reset of `n1.c` resets all 14, whether or not it has seen the fold.
  *
  * That is exact if the folding process has the final sums, and if each reset that it has not seen covers all of them
- * or none. `keyspaces/earlier-processes.ts` waits until both hold.
+ * or none. `records/earlier-processes.ts` waits until both hold.
  */
 import type { Actors } from '../../cluster/clocks/actors.ts';
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';

@@ -1,4 +1,4 @@
-/** The types in `commands/modules/module-types.ts`. Stored formats number them in this order, so only append. */
+/** The types in `commands/module-types.ts`. Stored formats number them in this order, so only append. */
 export const MODULE_TYPE_NAMES = ['ReJSON-RL', 'MBbloom--'] as const;
 export type ModuleTypeName = (typeof MODULE_TYPE_NAMES)[number];
 

@@ -122,7 +122,7 @@ export interface Splice {
   readonly added: readonly Uint8Array[];
 }
 
-/** The value of a module type (`modules/module-type.ts`). A change writes only the pages of the chunks that it replaces. */
+/** The value of a module type (`commands/core/module-type.ts`). A change writes only the pages of the chunks that it replaces. */
 export interface Chunks extends Pick<List, 'size' | 'at' | 'visit' | 'insert'> {
   /** Applies one or more splices in order. */
   splice(splices: readonly Splice[]): void;

@@ -12,7 +12,7 @@ const ENCODINGS = new Map<ModuleTypeName, Encodings<List>>(
 /** Writing this many bytes costs as much as visiting an element. */
 const BYTES_PER_VISIT = 100;
 
-/** The value of a module type (`commands/modules`), which is stored like a list. */
+/** The value of a module type (`commands/module-types.ts`), which is stored like a list. */
 export class OpenChunks implements Chunks {
   readonly type: ModuleTypeName;
   readonly collection: OpenCollection<List>;

@@ -1,4 +1,4 @@
-import type { UsageArgument } from '../../../src/commands/server/argument-syntax.ts';
+import type { UsageArgument } from '../../../src/commands/syntax/argument-syntax.ts';
 import { argumentsNamed } from '../../compatibility/odd-arguments.ts';
 import type { Rng } from '../rng.ts';
 import { bytesOfLength, sizeUpTo } from '../sizes.ts';

@@ -1,5 +1,5 @@
 import type { RegisteredCommand } from '../../../src/commands/core/registered-command.ts';
-import { parseUsage, type UsageArgument } from '../../../src/commands/server/argument-syntax.ts';
+import { parseUsage, type UsageArgument } from '../../../src/commands/syntax/argument-syntax.ts';
 import { usageInRedis72 } from '../../compatibility/redis-7.2-usage.ts';
 import type { Args } from '../resp.ts';
 import { type Rng, times } from '../rng.ts';

@@ -1,5 +1,5 @@
 import type { RegisteredCommand } from '../../../src/commands/core/registered-command.ts';
-import { MAX_FIELDS } from '../../../src/keyspaces/crdt/limits.ts';
+import { MAX_FIELDS } from '../../../src/records/crdt/limits.ts';
 import { CommandGenerator } from '../commands/command-generator.ts';
 import { commandOf, dataCommands, keysOf, kindsFor } from '../commands/command-table.ts';
 import { BYTES_PER_ELEMENT, type Key, KeyPool } from '../commands/key-pool.ts';

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { TRANSLATED } from '../../../src/config/redis/directives.ts';
-import { sendRequests } from '../../../src/io/redis-client/resp-client.ts';
+import { sendRequests } from '../../../src/tools/redis-client/resp-client.ts';
 import { freePortRange } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
 import { DEADLINE_MS } from '../../support/until.ts';

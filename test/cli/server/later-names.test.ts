@@ -2,8 +2,8 @@
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { absentNames } from '../../../scripts/write-absent-names.ts';
-import { UserRules } from '../../../src/commands/acl/user-rules.ts';
 import { TABLE } from '../../../src/commands/execution/command-lookup.ts';
+import { UserRules } from '../../../src/commands/permissions/user-rules.ts';
 import { hasRedis8, REDIS_8 } from '../../commands/redis-8.ts';
 import { RedisProcess } from '../../commands/redis-process.ts';
 import { hasValkey, VALKEY } from '../../commands/valkey.ts';

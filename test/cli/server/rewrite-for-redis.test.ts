@@ -2,7 +2,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { sendRequests } from '../../../src/io/redis-client/resp-client.ts';
+import { sendRequests } from '../../../src/tools/redis-client/resp-client.ts';
 import { hasRedis72, REDIS_SERVER } from '../../commands/redis-process.ts';
 import { SLOW } from '../../support/long.ts';
 import { Subprocess } from '../../support/subprocess.ts';

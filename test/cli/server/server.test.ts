@@ -5,7 +5,7 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { RespConnection } from '../../../src/io/redis-client/resp-client.ts';
+import { RespConnection } from '../../../src/tools/redis-client/resp-client.ts';
 import { freePorts } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { fieldOf } from '../../../src/io/redis-client/resp-client.ts';
+import { fieldOf } from '../../../src/tools/redis-client/resp-client.ts';
 import { freePorts } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
 import { until } from '../../support/until.ts';

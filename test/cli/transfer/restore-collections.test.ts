@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { backupMaker } from '../../io/backup/backups.ts';
 import { SLOW } from '../../support/long.ts';
+import { backupMaker } from '../../tools/backup/backups.ts';
 import { coterie } from '../coterie-process.ts';
 import { FakeCluster, fields } from '../fake-cluster.ts';
 

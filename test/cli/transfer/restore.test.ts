@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { DiskTable } from '../../../src/lib/ports/disk-tables.ts';
 import { CACHES_KEY } from '../../../src/node/persistence/node-table.ts';
 import { CHECKPOINT_KEY } from '../../../src/protocol/redis/key-limits.ts';
-import { backupMaker, flipIn } from '../../io/backup/backups.ts';
+import { backupMaker, flipIn } from '../../tools/backup/backups.ts';
 import { coterie } from '../coterie-process.ts';
 import { FakeCluster, fields } from '../fake-cluster.ts';
 

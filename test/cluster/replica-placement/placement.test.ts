@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Placement } from '../../../src/cluster/replica-placement/placement.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
 import { SLOT_COUNT } from '../../../src/protocol/redis/slots.ts';
-import { namesTo, TestRings } from '../../keyspaces/leaderless/rings.ts';
+import { namesTo, TestRings } from '../../dynamo/rings.ts';
 import { SLOW } from '../../support/long.ts';
 
 function place(members: number, replicas: number, self = 'n1') {

@@ -13,7 +13,7 @@ import {
 import type { Rings } from '../../../src/cluster/replica-placement/rings.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
 import { SLOT_COUNT } from '../../../src/protocol/redis/slots.ts';
-import { namesTo, TestRings } from '../../keyspaces/leaderless/rings.ts';
+import { namesTo, TestRings } from '../../dynamo/rings.ts';
 
 const SELF = 'n1';
 const SLOTS = Array.from({ length: SLOT_COUNT / 128 }, (_, i) => i * 128);

@@ -18,7 +18,7 @@ import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
 import { SLOT_COUNT } from '../../../src/protocol/redis/slots.ts';
-import { namesTo } from '../../keyspaces/leaderless/rings.ts';
+import { namesTo } from '../../dynamo/rings.ts';
 
 const RINGS = new RingCache();
 const SLOTS = Array.from({ length: SLOT_COUNT / 128 }, (_, i) => i * 128);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { ServerSlotRange } from '../../../src/commands/server-interfaces/cluster.ts';
+import type { ServerSlotRange } from '../../../src/commands/ports/cluster.ts';
 import { decodeReplies } from '../../protocol/resp/reference-reply-decoder.ts';
 import { fakeNode } from '../fake-server.ts';
 import { FakeSession, resp3Session } from '../fake-session.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
-import { testMachine } from '../../keyspaces/strong/test-machine.ts';
+import { testMachine } from '../../strong/test-machine.ts';
 
 /** Runs commands as entries of the log. @returns the keyspace events, such as `set a`. */
 function eventsOf(lines: readonly string[], isReplying = true): readonly string[] {

@@ -1,8 +1,8 @@
-import type { StateMachinePorts } from '../../../src/keyspaces/strong/state-machine/state-machine.ts';
 import { MODULE_VALUE, type ModuleOutput, moduleValueParts } from '../../../src/protocol/rdb/module-values.ts';
 import { Payload } from '../../../src/protocol/rdb/payload.ts';
 import { type LogVersion, NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
-import { testMachine } from '../../keyspaces/strong/test-machine.ts';
+import type { StateMachinePorts } from '../../../src/strong/machine/state-machine.ts';
+import { testMachine } from '../../strong/test-machine.ts';
 
 type Argument = string | Buffer;
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { ServerDisk } from '../../../src/commands/server-interfaces/storage.ts';
+import type { ServerDisk } from '../../../src/commands/ports/storage.ts';
 import { FakeSession } from '../fake-session.ts';
 
 /** A disk whose saves finish when the test completes them. */

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect } from 'vitest';
-import type { Request } from '../../../src/io/redis-client/resp-client.ts';
 import { hashTagOf, SLOT_COUNT } from '../../../src/protocol/redis/slots.ts';
+import type { Request } from '../../../src/tools/redis-client/resp-client.ts';
 import type { Machine } from './machine.ts';
 import type { Site } from './site.ts';
 

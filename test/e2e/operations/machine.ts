@@ -1,6 +1,6 @@
 import { globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Reply, type Request, sendRequests } from '../../../src/io/redis-client/resp-client.ts';
+import { type Reply, type Request, sendRequests } from '../../../src/tools/redis-client/resp-client.ts';
 import { CoterieProcess } from '../../cli/coterie-process.ts';
 import { DEADLINE_MS } from '../../support/until.ts';
 

@@ -1,8 +1,8 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect } from 'vitest';
-import { fieldOf, type Reply, type Request } from '../../../src/io/redis-client/resp-client.ts';
 import { randomElement } from '../../../src/lib/random.ts';
 import type { SeededRandom } from '../../../src/lib/seeded-random.ts';
+import { fieldOf, type Reply, type Request } from '../../../src/tools/redis-client/resp-client.ts';
 import { coterie } from '../../cli/coterie-process.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
 import { freePorts } from '../../support/free-ports.ts';

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect } from 'vitest';
-import { fieldOf, type Reply } from '../../../src/io/redis-client/resp-client.ts';
 import { randomElement, shuffled } from '../../../src/lib/random.ts';
+import { fieldOf, type Reply } from '../../../src/tools/redis-client/resp-client.ts';
 import { until } from '../../support/until.ts';
 import type { Machine } from './machine.ts';
 import { LARGE_FIELD_BYTES, type Site } from './site.ts';

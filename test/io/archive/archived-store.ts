@@ -11,12 +11,12 @@ import { Spool } from '../../../src/io/archive/spool.ts';
 import { FileDisk } from '../../../src/io/disk/file-disk.ts';
 import { LsmTree } from '../../../src/io/disk/lsm/lsm-tree.ts';
 import type { Interruption } from '../../../src/io/disk/wal/timestamp.ts';
-import { FIRST_GENERATION } from '../../../src/keyspaces/strong/group/generation.ts';
-import { encodeState } from '../../../src/keyspaces/strong/persistence/replica-disk.ts';
-import { ONLY_FIRST_DATABASE } from '../../../src/keyspaces/strong/placements.ts';
 import { NO_BYTES } from '../../../src/lib/own-bytes.ts';
 import { DiskTable } from '../../../src/lib/ports/disk-tables.ts';
 import { NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
+import { FIRST_GENERATION } from '../../../src/strong/machine/generation.ts';
+import { ONLY_FIRST_DATABASE } from '../../../src/strong/machine/placements.ts';
+import { encodeState } from '../../../src/strong/member/persistence/replica-disk.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
 
 /** The checksum of each value, by key. */

@@ -8,7 +8,7 @@ import { isPending } from '../../../src/io/archive/await-moment.ts';
 import { endsAhead } from '../../../src/io/archive/ends-ahead.ts';
 import { latestMoment } from '../../../src/io/archive/latest-moment.ts';
 import type { Shell } from '../../../src/io/process/shell.ts';
-import { markPoint, momentOfPoint, unmarkPoint } from '../../../src/io/transfer/restore-points.ts';
+import { markPoint, momentOfPoint, unmarkPoint } from '../../../src/tools/restore-points.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
 import { SLOW } from '../../support/long.ts';
 import { ArchivedStore, archiveOf, startStores } from './archived-store.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { UserRules } from '../../../src/commands/acl/user-rules.ts';
 import { TABLE } from '../../../src/commands/execution/command-lookup.ts';
+import { UserRules } from '../../../src/commands/permissions/user-rules.ts';
 import { BusGuard } from '../../../src/io/bus/bus-guard.ts';
 
 const ignore = (): void => {};

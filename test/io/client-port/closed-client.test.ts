@@ -3,9 +3,9 @@ import { connect } from 'node:net';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, it, onTestFinished } from 'vitest';
-import { sendRequests } from '../../../src/io/redis-client/resp-client.ts';
 import { startNode } from '../../../src/io/startup/start-node.ts';
 import { encodeRequest } from '../../../src/protocol/resp/request-encoder.ts';
+import { sendRequests } from '../../../src/tools/redis-client/resp-client.ts';
 import { SLOW } from '../../support/long.ts';
 import { DEADLINE_MS, until } from '../../support/until.ts';
 

@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { configSchema } from '../../../src/config/schema.ts';
 import { type NodeSettings, startNode } from '../../../src/index.ts';
-import { sendRequests } from '../../../src/io/redis-client/resp-client.ts';
+import { sendRequests } from '../../../src/tools/redis-client/resp-client.ts';
 import { SLOW } from '../../support/long.ts';
 import { DEADLINE_MS, until } from '../../support/until.ts';
 import { Authority } from '../tls/authority.ts';

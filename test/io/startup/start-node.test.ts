@@ -5,7 +5,7 @@ import os from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { startNode } from '../../../src/index.ts';
-import { fieldOf, type Reply } from '../../../src/io/redis-client/resp-client.ts';
+import { fieldOf, type Reply } from '../../../src/tools/redis-client/resp-client.ts';
 import { run } from '../../cli/server-process.ts';
 import { SLOW } from '../../support/long.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { DEFAULT_REPLICATION_LIMITS } from '../../../src/node/node-options.ts';
-import { StrongClient, threeStrong } from '../../keyspaces/strong/strong-nodes.ts';
+import { DEFAULT_REPLICATION_LIMITS } from '../../../src/node/options/node-options.ts';
+import { StrongClient, threeStrong } from '../../strong/strong-nodes.ts';
 import { client, Nodes, three } from '../test-nodes.ts';
 
 const { requestTimeoutMs } = DEFAULT_REPLICATION_LIMITS;

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { EVENTUAL } from '../../keyspaces/leaderless/test-network.ts';
-import { StrongClient, threeStrong } from '../../keyspaces/strong/strong-nodes.ts';
+import { EVENTUAL } from '../../dynamo/test-network.ts';
+import { StrongClient, threeStrong } from '../../strong/strong-nodes.ts';
 import { client, Nodes } from '../test-nodes.ts';
 
 /** The fields of a section of `INFO`. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { BackupResult } from '../../../src/lib/ports/disk.ts';
-import { parseBackupMessage } from '../../../src/node/admin/backup-messages.ts';
-import { EVENTUAL } from '../../keyspaces/leaderless/test-network.ts';
+import { parseBackupMessage } from '../../../src/node/messages/backup-messages.ts';
+import { EVENTUAL } from '../../dynamo/test-network.ts';
 import { SLOW } from '../../support/long.ts';
 import { client, linkAll, Nodes } from '../test-nodes.ts';
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
-import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
+import type { KeyspacePolicy } from '../../../src/engine-host/policy.ts';
+import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
 import { sum } from '../../../src/lib/sum.ts';
 import { diagnose } from '../../../src/node/console/diagnosis/diagnose.ts';
-import { EVENTUAL, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
+import { EVENTUAL, QUORUM } from '../../dynamo/test-network.ts';
 import { WatchedNodes } from '../console/watched-nodes.ts';
 import { metricOf, textOf } from '../metrics/scraped.ts';
 import type { Envelope } from '../test-nodes.ts';

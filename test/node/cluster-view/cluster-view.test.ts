@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import type { ClusterEndpoint } from '../../../src/commands/server-interfaces/cluster.ts';
+import type { ClusterEndpoint } from '../../../src/commands/ports/cluster.ts';
 import { sum } from '../../../src/lib/sum.ts';
 import { hashTagOf } from '../../../src/protocol/redis/slots.ts';
 import { NEVER } from '../../../src/storage/records/record.ts';
-import { plain } from '../../keyspaces/crdt/crdt-nodes.ts';
-import { ShardedNodes } from '../../keyspaces/strong/shards/sharded-nodes.ts';
+import { plain } from '../../records/crdt/crdt-nodes.ts';
+import { ShardedNodes } from '../../strong/shards/sharded-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { Client, LinkedNodes } from '../linked-nodes.ts';
 

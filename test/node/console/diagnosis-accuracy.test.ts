@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { Overview } from '../../../src/node/console/views.ts';
-import { EVENTUAL, QUORUM, SLOPPY } from '../../keyspaces/leaderless/test-network.ts';
+import type { Overview } from '../../../src/node/reporting/views.ts';
+import { EVENTUAL, QUORUM, SLOPPY } from '../../dynamo/test-network.ts';
 import { SLOW } from '../../support/long.ts';
 import { IN_MEMORY, ON_DISK, WatchedNodes } from './watched-nodes.ts';
 

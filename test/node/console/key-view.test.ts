@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { ReplicaVersion } from '../../../src/commands/server-interfaces/replication.ts';
-import { escapeBytes } from '../../../src/node/console/escape-bytes.ts';
+import type { ReplicaVersion } from '../../../src/commands/ports/replication.ts';
 import { keyViewOf, parseKey } from '../../../src/node/console/key-view.ts';
+import { escapeBytes } from '../../../src/node/reporting/escape-bytes.ts';
 
 type Version = Omit<ReplicaVersion, 'node' | 'refilling'>;
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { STRONG } from '../../keyspaces/strong/strong-nodes.ts';
+import { STRONG } from '../../strong/strong-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { metricOf } from '../metrics/scraped.ts';
 import { WatchedNodes } from './watched-nodes.ts';

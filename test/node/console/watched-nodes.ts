@@ -1,10 +1,10 @@
-import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
+import type { KeyspacePolicy } from '../../../src/engine-host/policy.ts';
 import type { Backups } from '../../../src/lib/ports/disk.ts';
 import { overviewOf } from '../../../src/node/console/overview.ts';
-import type { Overview } from '../../../src/node/console/views.ts';
-import type { NodeOptions } from '../../../src/node/node-options.ts';
-import { EVENTUAL, MIRROR, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
-import { STRONG } from '../../keyspaces/strong/strong-nodes.ts';
+import type { NodeOptions } from '../../../src/node/options/node-options.ts';
+import type { Overview } from '../../../src/node/reporting/views.ts';
+import { EVENTUAL, MIRROR, QUORUM } from '../../dynamo/test-network.ts';
+import { STRONG } from '../../strong/strong-nodes.ts';
 import { client, Nodes } from '../test-nodes.ts';
 
 /** The default keyspaces without a data directory, and with one. */

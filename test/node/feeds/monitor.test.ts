@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { parseFeedMessage } from '../../../src/node/feeds/feed-messages.ts';
 import { monitorLine } from '../../../src/node/feeds/monitors.ts';
+import { parseFeedMessage } from '../../../src/node/messages/feed-messages.ts';
 import { type Client, LinkedNodes } from '../linked-nodes.ts';
 
 /** Without times and addresses. */

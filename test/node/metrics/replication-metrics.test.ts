@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
-import { groupSeenBy } from '../../keyspaces/strong/strong-nodes.ts';
+import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
+import { groupSeenBy } from '../../strong/strong-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { run } from '../nodes-with-disks.ts';
 import { type Nodes, three } from '../test-nodes.ts';

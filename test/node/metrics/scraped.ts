@@ -1,7 +1,7 @@
 import { exposition } from '../../../src/node/metrics/exposition.ts';
 import type { Node } from '../../../src/node/node.ts';
-import { EVENTUAL, MIRROR, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
-import { STRONG } from '../../keyspaces/strong/strong-nodes.ts';
+import { EVENTUAL, MIRROR, QUORUM } from '../../dynamo/test-network.ts';
+import { STRONG } from '../../strong/strong-nodes.ts';
 
 export const FOUR_KEYSPACES = [EVENTUAL, QUORUM, MIRROR, STRONG];
 

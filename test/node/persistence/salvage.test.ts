@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
-import { MemberSalvage } from '../../../src/keyspaces/strong/persistence/salvage.ts';
+import type { KeyspacePolicy } from '../../../src/engine-host/policy.ts';
 import { DiskTable } from '../../../src/lib/ports/disk-tables.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { EVENTUAL, MIRROR } from '../../keyspaces/leaderless/test-network.ts';
-import { STRONG } from '../../keyspaces/strong/strong-nodes.ts';
+import { MemberSalvage } from '../../../src/strong/keyspace/persistence/salvage.ts';
+import { EVENTUAL, MIRROR } from '../../dynamo/test-network.ts';
+import { STRONG } from '../../strong/strong-nodes.ts';
 import { seedCount } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { LinkedNodes } from '../linked-nodes.ts';

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { Census } from '../../../src/commands/pubsub/census.ts';
-import { decodeBatch, encodeBatch } from '../../../src/keyspaces/strong/requests/batch.ts';
-import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
+import { Census } from '../../../src/commands/ports/census.ts';
+import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
-import { StrongClient, threeStrong } from '../../keyspaces/strong/strong-nodes.ts';
-import { requestOf, runOn, testMachine } from '../../keyspaces/strong/test-machine.ts';
+import { decodeBatch, encodeBatch } from '../../../src/strong/machine/requests/batch.ts';
+import { StrongClient, threeStrong } from '../../strong/strong-nodes.ts';
+import { requestOf, runOn, testMachine } from '../../strong/test-machine.ts';
 
 const PUBLISH = "return redis.call('PUBLISH', 'ne' .. 'ws', 'hello')";
 const NUMSUB = "return redis.call('PUBSUB', 'NUMSUB', ARGV[1] or 'news')[2]";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Publication } from '../../../src/keyspaces/wire/pubsub-messages.ts';
+import type { Publication } from '../../../src/node/messages/pubsub-messages.ts';
 import { OrderedInbox } from '../../../src/node/pubsub/ordered-inbox.ts';
 
 const published = (name: string, stream: number, longBefore: number, payload = Buffer.alloc(0)): Publication => ({

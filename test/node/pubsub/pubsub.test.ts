@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
+import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
 import { executeAlone } from '../execute-alone.ts';
 import { type Nodes, three } from '../test-nodes.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { StrongClient, threeStrong } from '../../keyspaces/strong/strong-nodes.ts';
+import { StrongClient, threeStrong } from '../../strong/strong-nodes.ts';
 
 /** A client of n1 and one of n2, ten seconds after the keys were written. */
 function afterIdling(db: number, keys: readonly string[]) {

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { WorkingMemory } from '../../../src/lib/working-memory.ts';
-import { ReplyMemory } from '../../../src/node/sessions/reply-memory.ts';
-import { RequestMemory } from '../../../src/node/sessions/request-memory.ts';
+import { ReplyMemory } from '../../../src/node/connection/reply-memory.ts';
+import { RequestMemory } from '../../../src/node/connection/request-memory.ts';
 import { LinkedNodes } from '../linked-nodes.ts';
 
 const MIB = 1 << 20;

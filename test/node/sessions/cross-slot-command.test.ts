@@ -1,8 +1,8 @@
 import { describe, expect, it, vi } from 'vitest';
-import { Transactions } from '../../../src/keyspaces/transactions/transactions.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { defaultNodes } from '../../keyspaces/transactions/transaction-nodes.ts';
+import { Transactions } from '../../../src/records/transactions/transactions.ts';
+import { defaultNodes } from '../../records/transactions/transaction-nodes.ts';
 import { LONG_ONLY, SLOW } from '../../support/long.ts';
 
 /** Each kind of value has its own keys: S for strings, H for HyperLogLogs and Z for sorted sets. N is a small number. */

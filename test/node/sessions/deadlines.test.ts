@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
-import { EVENTUAL, MIRROR, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
-import { groupSeenBy, STRONG } from '../../keyspaces/strong/strong-nodes.ts';
+import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
+import { EVENTUAL, MIRROR, QUORUM } from '../../dynamo/test-network.ts';
+import { groupSeenBy, STRONG } from '../../strong/strong-nodes.ts';
 import { LinkedNodes } from '../linked-nodes.ts';
 import type { Envelope } from '../test-nodes.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CrdtNodes, pairs } from '../../keyspaces/crdt/crdt-nodes.ts';
+import { CrdtNodes, pairs } from '../../records/crdt/crdt-nodes.ts';
 
 /** Runs a transaction in database 1 at n1. Its client disconnects while the first command is in progress. */
 function abandon(nodes: CrdtNodes, lines: readonly string[]): void {

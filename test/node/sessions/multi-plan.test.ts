@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { defaultNodes, multi, scriptOf } from '../../keyspaces/transactions/transaction-nodes.ts';
+import { defaultNodes, multi, scriptOf } from '../../records/transactions/transaction-nodes.ts';
 
 const hit = (key: string): string[] => [`SET ${key} 0 PX 900000 NX`, `INCR ${key}`];
 const sets = (count: number, prefix: string): string[] =>

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { hashTagOf } from '../../../src/protocol/redis/slots.ts';
-import { CrdtNodes } from '../../keyspaces/crdt/crdt-nodes.ts';
-import { ShardedNodes } from '../../keyspaces/strong/shards/sharded-nodes.ts';
+import { CrdtNodes } from '../../records/crdt/crdt-nodes.ts';
+import { ShardedNodes } from '../../strong/shards/sharded-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 
 const KEYS = Array.from({ length: 100 }, (_, i) => `${i}`.padEnd(1_000, 'k'));

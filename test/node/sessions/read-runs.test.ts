@@ -1,12 +1,12 @@
 import { describe, expect, it, vi } from 'vitest';
-import { TransactionRunner } from '../../../src/keyspaces/transactions/transaction-runner.ts';
-import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
+import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
 import { sum } from '../../../src/lib/sum.ts';
 import { OperationWindow } from '../../../src/node/sessions/operation-window.ts';
 import { OPERATION_COST } from '../../../src/node/sessions/shared-budget.ts';
+import { TransactionRunner } from '../../../src/records/transactions/transaction-runner.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
-import { plain } from '../../keyspaces/crdt/crdt-nodes.ts';
-import { QUORUM } from '../../keyspaces/leaderless/test-network.ts';
+import { QUORUM } from '../../dynamo/test-network.ts';
+import { plain } from '../../records/crdt/crdt-nodes.ts';
 import { LinkedNodes } from '../linked-nodes.ts';
 
 const GETS = ['GET a', 'GET b', 'GET c'];

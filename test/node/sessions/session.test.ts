@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import type { CommandFailures } from '../../../src/commands/core/command-failures.ts';
+import type { CommandFailures } from '../../../src/commands/dispatch/command-failures.ts';
 import { DetachedValue } from '../../../src/storage/operations/detached-value.ts';
 import { READ_NOTHING, WRITTEN } from '../../../src/storage/operations/outcome.ts';
 import { NEVER } from '../../../src/storage/records/record.ts';

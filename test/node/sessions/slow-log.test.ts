@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { SlowLog } from '../../../src/node/sessions/slow-log.ts';
 import { FakeConnection } from '../../commands/fake-connection.ts';
 import { elements, textOf } from '../../compatibility/replies.ts';
-import { EVENTUAL } from '../../keyspaces/leaderless/test-network.ts';
-import { STRONG } from '../../keyspaces/strong/strong-nodes.ts';
+import { EVENTUAL } from '../../dynamo/test-network.ts';
+import { STRONG } from '../../strong/strong-nodes.ts';
 import { client, three } from '../test-nodes.ts';
 
 const CLIENT = new FakeConnection();

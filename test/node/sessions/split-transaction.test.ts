@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { STRONG, StrongClient, threeStrong } from '../../keyspaces/strong/strong-nodes.ts';
+import { STRONG, StrongClient, threeStrong } from '../../strong/strong-nodes.ts';
 
 function clients() {
   const nodes = threeStrong({ ...STRONG, lastDb: 15 });

@@ -2,9 +2,9 @@
 
 import { expect, it } from 'vitest';
 import { knownCommand } from '../../../src/commands/execution/command-lookup.ts';
-import type { StrongRequest } from '../../../src/keyspaces/strong-request.ts';
+import type { StrongRequest } from '../../../src/engine-host/strong-request.ts';
 import { WorkingMemory } from '../../../src/lib/working-memory.ts';
-import type { ClientConnection } from '../../../src/node/sessions/client-connection.ts';
+import type { ClientConnection } from '../../../src/node/connection/client-connection.ts';
 import { StrongSession } from '../../../src/node/sessions/strong-session.ts';
 import { FakeServer } from '../../commands/fake-server.ts';
 import { usersOfOneNode } from '../../commands/users-of-one-node.ts';

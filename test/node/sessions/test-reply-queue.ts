@@ -1,8 +1,8 @@
-import { RETHROW } from '../../../src/commands/core/command-failures.ts';
+import { RETHROW } from '../../../src/commands/dispatch/command-failures.ts';
 import { WorkingMemory } from '../../../src/lib/working-memory.ts';
-import { ClientCounters } from '../../../src/node/sessions/client-counters.ts';
-import { ReplyQueue } from '../../../src/node/sessions/reply-queue.ts';
-import { RequestMemory } from '../../../src/node/sessions/request-memory.ts';
+import { ClientCounters } from '../../../src/node/connection/client-counters.ts';
+import { ReplyQueue } from '../../../src/node/connection/reply-queue.ts';
+import { RequestMemory } from '../../../src/node/connection/request-memory.ts';
 import { BlockPool } from '../../../src/protocol/resp/block-pool.ts';
 
 /** A reply queue without a session, and so without statistics. */

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import type { SettingEntry } from '../../../src/node/messages/setting-messages.ts';
 import { ConfigEdits } from '../../../src/node/settings/config-edits.ts';
-import type { SettingEntry } from '../../../src/node/settings/setting-messages.ts';
 import { SharedSettings } from '../../../src/node/settings/shared-settings.ts';
 
 /** A node with the one directive `limit`, whose disk outlasts its restarts. */

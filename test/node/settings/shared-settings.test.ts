@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { parseSettingMessage, type SettingMessage } from '../../../src/node/settings/setting-messages.ts';
+import { parseSettingMessage, type SettingMessage } from '../../../src/node/messages/setting-messages.ts';
 import { SharedSettings } from '../../../src/node/settings/shared-settings.ts';
 
 const NAMES = ['n1', 'n2', 'n3', 'n4'];

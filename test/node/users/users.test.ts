@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CallerPermissions } from '../../../src/keyspaces/caller-permissions.ts';
+import { CallerPermissions } from '../../../src/engine-host/caller-permissions.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { LinkedNodes } from '../linked-nodes.ts';

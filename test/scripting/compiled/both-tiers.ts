@@ -1,8 +1,7 @@
 import { deepStrictEqual, ok } from 'node:assert';
 import type { RegisteredCommand } from '../../../src/commands/core/registered-command.ts';
+import type { Request } from '../../../src/engine-host/strong-request.ts';
 import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
-import type { StateMachine } from '../../../src/keyspaces/strong/state-machine/state-machine.ts';
-import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { rangeOf } from '../../../src/lib/byte-range.ts';
 import type { LogVersion } from '../../../src/protocol/redis/log-version.ts';
 import { ReplyWriter } from '../../../src/protocol/resp/reply-writer.ts';
@@ -13,7 +12,8 @@ import type { Execution } from '../../../src/scripting/scripts/execution.ts';
 import type { CallResult, ScriptHost, StepCounter } from '../../../src/scripting/scripts/script-host.ts';
 import { type ScriptCall, withRunner } from '../../../src/scripting/scripts/script-runner.ts';
 import type { FastRun, FastTier } from '../../../src/scripting/scripts/short-runs.ts';
-import { applyOn, type EntryOptions, requestOf, testMachine } from '../../keyspaces/strong/test-machine.ts';
+import type { StateMachine } from '../../../src/strong/machine/state-machine.ts';
+import { applyOn, type EntryOptions, requestOf, testMachine } from '../../strong/test-machine.ts';
 
 /** A replica, with all that it does to the outside. */
 class ObservedReplica {

@@ -1,9 +1,9 @@
 /** Compares compiled scripts with WebAssembly: `npm run fuzz:lua -- MINUTES [FIRST_SEED]`. */
 
-import type { Request } from '../../../src/keyspaces/strong-request.ts';
+import type { Request } from '../../../src/engine-host/strong-request.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { RandomScripts } from '../../compatibility/random-scripts.ts';
-import { requestOf, transactionOf } from '../../keyspaces/strong/test-machine.ts';
+import { requestOf, transactionOf } from '../../strong/test-machine.ts';
 import { fuzzCalls } from '../direct/random-calls.ts';
 import { BothTiers } from './both-tiers.ts';
 import { RandomPrograms } from './random-programs.ts';

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
 import { NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
 import { ScriptCompiler } from '../../../src/scripting/compiled/script-compiler.ts';
-import { applyOn, requestOf, runOn, testMachine, transactionOf } from '../../keyspaces/strong/test-machine.ts';
+import { applyOn, requestOf, runOn, testMachine, transactionOf } from '../../strong/test-machine.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { BothTiers } from './both-tiers.ts';

@@ -1,6 +1,6 @@
-import type { Request } from '../../../src/keyspaces/strong-request.ts';
+import type { Request } from '../../../src/engine-host/strong-request.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { requestOf } from '../../keyspaces/strong/test-machine.ts';
+import { requestOf } from '../../strong/test-machine.ts';
 import { BothTiers } from '../compiled/both-tiers.ts';
 
 const SCRIPTS_PER_SEED = 1_200;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { EVENTUAL } from '../../keyspaces/leaderless/test-network.ts';
-import { groupSeenBy, ON_DISK, STRONG, StrongClient, threeStrong } from '../../keyspaces/strong/strong-nodes.ts';
+import { EVENTUAL } from '../../dynamo/test-network.ts';
 import { linkAll, type Nodes } from '../../node/test-nodes.ts';
+import { groupSeenBy, ON_DISK, STRONG, StrongClient, threeStrong } from '../../strong/strong-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];

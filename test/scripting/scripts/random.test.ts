@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { times } from '../../commands/modules/module-replica.ts';
-import { applyOn, requestOf, testMachine } from '../../keyspaces/strong/test-machine.ts';
-import { defaultNodes, KEYSPACES, multi } from '../../keyspaces/transactions/transaction-nodes.ts';
+import { defaultNodes, KEYSPACES, multi } from '../../records/transactions/transaction-nodes.ts';
+import { applyOn, requestOf, testMachine } from '../../strong/test-machine.ts';
 import { BothTiers } from '../compiled/both-tiers.ts';
 
 const NUMBER = 'math.random(1000000000)';

@@ -5,7 +5,7 @@ import type { LogVersion } from '../../../src/protocol/redis/log-version.ts';
 import { BlockPool } from '../../../src/protocol/resp/block-pool.ts';
 import { ReplyWriter } from '../../../src/protocol/resp/reply-writer.ts';
 import { acquireRunner } from '../../../src/scripting/scripts/script-runner.ts';
-import { runOn, testMachine } from '../../keyspaces/strong/test-machine.ts';
+import { runOn, testMachine } from '../../strong/test-machine.ts';
 import { SLOW } from '../../support/long.ts';
 
 /** Expressions with the steps that version 1 takes, and with what they are in version 1 and in version 2, as latin1. */

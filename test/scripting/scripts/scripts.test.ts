@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { sha1Hex } from '../../../src/lib/sha.ts';
-import { EVENTUAL } from '../../keyspaces/leaderless/test-network.ts';
-import { STRONG, StrongClient, threeStrong } from '../../keyspaces/strong/strong-nodes.ts';
+import { EVENTUAL } from '../../dynamo/test-network.ts';
 import type { Nodes } from '../../node/test-nodes.ts';
 import { linkAll } from '../../node/test-nodes.ts';
+import { STRONG, StrongClient, threeStrong } from '../../strong/strong-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];

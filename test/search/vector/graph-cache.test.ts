@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { ShardMemory } from '../../../src/keyspaces/strong/shards/shard-memory.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
 import { encodeSkeleton, SkeletonDecoder } from '../../../src/search/vector/graph-file.ts';
 import { FEW_VECTORS, VectorIndex } from '../../../src/search/vector/vector-index.ts';
-import { ShardedNodes } from '../../keyspaces/strong/shards/sharded-nodes.ts';
+import { ShardMemory } from '../../../src/strong/keyspace/shards/shard-memory.ts';
+import { ShardedNodes } from '../../strong/shards/sharded-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { Model, times } from './model.ts';

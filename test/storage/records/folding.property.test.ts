@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
+import { RecordCodec } from '../../../src/engine-host/wire/record-codec.ts';
 import { readerOf } from '../../../src/lib/byte-reader.ts';
 import { ByteWriter } from '../../../src/lib/byte-writer.ts';
 import { mergeRecords } from '../../../src/storage/records/merge-records.ts';

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { stampAt, wallMsOf } from '../../../src/cluster/clocks/hybrid-clock.ts';
-import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
+import { RecordCodec } from '../../../src/engine-host/wire/record-codec.ts';
 import { MalformedMessageError, readerOf } from '../../../src/lib/byte-reader.ts';
 import { ByteWriter } from '../../../src/lib/byte-writer.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';

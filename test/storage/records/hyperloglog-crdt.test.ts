@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
+import { RecordCodec } from '../../../src/engine-host/wire/record-codec.ts';
 import { MalformedMessageError, readerOf } from '../../../src/lib/byte-reader.ts';
 import { ByteWriter } from '../../../src/lib/byte-writer.ts';
 import { mergeRecords } from '../../../src/storage/records/merge-records.ts';

@@ -2,7 +2,7 @@ import { expect, it, vi } from 'vitest';
 import { KeyIndex } from '../../../src/storage/hash-table/key-index.ts';
 import { PackedRecords } from '../../../src/storage/hash-table/packed-records.ts';
 import { PageTable } from '../../../src/types/collections/pages/page-table.ts';
-import { applyOn, requestOf, testMachine } from '../../keyspaces/strong/test-machine.ts';
+import { applyOn, requestOf, testMachine } from '../../strong/test-machine.ts';
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `key:${i}`);
 /** A collection with this element is a tree. */

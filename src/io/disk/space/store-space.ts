@@ -1,5 +1,5 @@
 import { statfsSync } from 'node:fs';
-import type { DiskSpace } from '../../../node/vitals.ts';
+import type { DiskSpace } from '../../../node/options/vitals.ts';
 import { isOutOfSpace } from '../disk-failure.ts';
 import { spaceIn } from '../disk-space.ts';
 import { deleteUnusableSegments, PREALLOCATED_BYTES, preallocateSegments } from './preallocated-segments.ts';

@@ -1,6 +1,6 @@
 import { sum } from '../../../lib/sum.ts';
+import type { NodeView, Problem, Step } from '../../reporting/views.ts';
 import { shellWord } from '../shell-commands.ts';
-import type { NodeView, Problem, Step } from '../views.ts';
 import { capitalize, databasesOf, formatCount, listOf, namesOf, verb } from './phrases.ts';
 import { outage, type Situation, warning } from './situation.ts';
 

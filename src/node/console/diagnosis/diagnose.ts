@@ -1,4 +1,4 @@
-import type { ClusterView, Diagnosis } from '../views.ts';
+import type { ClusterView, Diagnosis } from '../../reporting/views.ts';
 import { checkDown, checkLinks, checkOutside, checkUnresponsive, lostConnectionOf } from './connectivity-checks.ts';
 import { databasesOf, namesOf, verb } from './phrases.ts';
 import { checkRegionLag, checkRegionsAway } from './region-checks.ts';

@@ -1,6 +1,6 @@
 import { regionOf, regionsOf } from '../../../lib/region.ts';
+import type { Problem, Step } from '../../reporting/views.ts';
 import { shellWord } from '../shell-commands.ts';
-import type { Problem, Step } from '../views.ts';
 import { listOf, verb } from './phrases.ts';
 import { outage, type Situation, warning } from './situation.ts';
 

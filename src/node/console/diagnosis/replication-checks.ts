@@ -1,6 +1,6 @@
-import { groupName } from '../../../commands/server-interfaces/replication.ts';
+import { groupName } from '../../../commands/ports/replication.ts';
 import { sum } from '../../../lib/sum.ts';
-import type { Problem, Step } from '../views.ts';
+import type { Problem, Step } from '../../reporting/views.ts';
 import { capitalize, databasesOf, formatCount, listOf, namesOf, percent, verb } from './phrases.ts';
 import { outage, type Situation, warning } from './situation.ts';
 

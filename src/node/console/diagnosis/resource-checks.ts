@@ -1,5 +1,5 @@
+import type { Problem, Step } from '../../reporting/views.ts';
 import { shellWord } from '../shell-commands.ts';
-import type { Problem, Step } from '../views.ts';
 import { databasesOf, formatCount, listOf, namesOf, percent, verb } from './phrases.ts';
 import { outage, type ReportingNode, type Situation, warning } from './situation.ts';
 

@@ -1,5 +1,5 @@
-import type { Health } from '../report-messages.ts';
-import type { ClusterView, KeyspaceView, NodeView, Problem, ShellCommand } from '../views.ts';
+import type { Health } from '../../messages/report-messages.ts';
+import type { ClusterView, KeyspaceView, NodeView, Problem, ShellCommand } from '../../reporting/views.ts';
 import { capitalize, databasesOf, percent, verb } from './phrases.ts';
 
 /** The cluster view, plus derived values that several checks use. */

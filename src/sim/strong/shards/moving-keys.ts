@@ -1,5 +1,5 @@
-import { possibleMoves } from '../../../keyspaces/strong/shards/slot-plan.ts';
 import { hashTagOf, SLOT_COUNT } from '../../../protocol/redis/slots.ts';
+import { possibleMoves } from '../../../strong/keyspace/shards/slot-plan.ts';
 import type { VirtualWorld } from '../../world/virtual-world.ts';
 import { newestMap } from './shard-replicas.ts';
 

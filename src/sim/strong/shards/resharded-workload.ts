@@ -1,6 +1,6 @@
-import { FIRST_MAP, ownerOf } from '../../../keyspaces/strong/shards/shard-map.ts';
 import { randomBelow, randomChance, randomFraction } from '../../../lib/random.ts';
 import type { SeededRandom } from '../../../lib/seeded-random.ts';
+import { FIRST_MAP, ownerOf } from '../../../strong/machine/shards/shard-map.ts';
 import type { MayHaveMoved } from '../../checkers/slot-history.ts';
 import type { FaultRates } from '../../faults/fault-kinds.ts';
 import type { Target } from '../../faults/nemesis.ts';

@@ -1,4 +1,5 @@
-import type { Group } from '../../../keyspaces/strong/group/group.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
+import { slotsToMove } from '../../../strong/keyspace/shards/slot-plan.ts';
 import {
   ALL_SLOTS,
   ownerOf,
@@ -6,10 +7,9 @@ import {
   type ShardId,
   type ShardMap,
   splitByServer,
-} from '../../../keyspaces/strong/shards/shard-map.ts';
-import { keysIn } from '../../../keyspaces/strong/shards/slot-keys.ts';
-import { slotsToMove } from '../../../keyspaces/strong/shards/slot-plan.ts';
-import { slotOf } from '../../../protocol/redis/slots.ts';
+} from '../../../strong/machine/shards/shard-map.ts';
+import { keysIn } from '../../../strong/machine/shards/slot-keys.ts';
+import type { Group } from '../../../strong/member/group.ts';
 import type { Violation } from '../../violation.ts';
 import type { VirtualWorld } from '../../world/virtual-world.ts';
 import { leaderOf, newestMap, replicasOf, shardsAt } from './shard-replicas.ts';

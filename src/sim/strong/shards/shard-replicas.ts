@@ -1,7 +1,7 @@
-import type { Group } from '../../../keyspaces/strong/group/group.ts';
-import { FIRST_MAP, type ShardId, type ShardMap } from '../../../keyspaces/strong/shards/shard-map.ts';
-import type { ShardSet } from '../../../keyspaces/strong/shards/shard-set.ts';
-import type { StrongKeyspace } from '../../../keyspaces/strong/strong-keyspace.ts';
+import type { ShardSet } from '../../../strong/keyspace/shards/shard-set.ts';
+import type { StrongKeyspace } from '../../../strong/keyspace/strong-keyspace.ts';
+import { FIRST_MAP, type ShardId, type ShardMap } from '../../../strong/machine/shards/shard-map.ts';
+import type { Group } from '../../../strong/member/group.ts';
 import type { SimProcess } from '../../world/sim-process.ts';
 import type { VirtualWorld } from '../../world/virtual-world.ts';
 

@@ -1,5 +1,5 @@
-import { ROOT_SHARD, type ShardId } from '../../../keyspaces/strong/shards/shard-map.ts';
 import { randomElement } from '../../../lib/random.ts';
+import { ROOT_SHARD, type ShardId } from '../../../strong/machine/shards/shard-map.ts';
 import type { VirtualWorld } from '../../world/virtual-world.ts';
 import { RaftTarget, VOTERS } from '../raft-group.ts';
 import { leaderOf, newestMap, replicasOf, type ShardReplica } from './shard-replicas.ts';

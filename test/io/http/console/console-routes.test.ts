@@ -2,8 +2,8 @@ import { createServer } from 'node:http';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { CONSOLE_ROUTES } from '../../../../src/io/http/console-routes.ts';
 import { listen } from '../../../../src/io/listen.ts';
-import type { Overview } from '../../../../src/node/console/views.ts';
 import type { Node } from '../../../../src/node/node.ts';
+import type { Overview } from '../../../../src/node/reporting/views.ts';
 import { alone, restart } from '../../../node/nodes-with-disks.ts';
 import { SLOW } from '../../../support/long.ts';
 

@@ -2,7 +2,7 @@ import { Redis } from 'ioredis';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type CoterieNode, startNode } from '../../../../src/index.ts';
-import type { Overview } from '../../../../src/node/console/views.ts';
+import type { Overview } from '../../../../src/node/reporting/views.ts';
 import { TestCluster, type TestNode } from '../../../e2e/test-cluster.ts';
 import { SLOW } from '../../../support/long.ts';
 import { CHROMIUM } from '../../../support/tools.ts';

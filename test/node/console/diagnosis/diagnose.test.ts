@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { diagnose } from '../../../../src/node/console/diagnosis/diagnose.ts';
-import type { Health } from '../../../../src/node/console/report-messages.ts';
-import type { ClusterView, KeyspaceView, Level, NodeView } from '../../../../src/node/console/views.ts';
+import type { Health } from '../../../../src/node/messages/report-messages.ts';
+import type { ClusterView, KeyspaceView, Level, NodeView } from '../../../../src/node/reporting/views.ts';
 import { WatchedNodes } from '../watched-nodes.ts';
 
 type Change = (cluster: ClusterView) => ClusterView;

@@ -1,0 +1,54 @@
+// @module-tag slow
+import { expect, it } from 'vitest';
+import { type EngineFactory, makeEngines } from '../../../src/node/member/make-engines.ts';
+import { StrongEngine } from '../../../src/strong/keyspace/strong-engine.ts';
+import { DEFAULT_LOG_LIMITS } from '../../../src/strong/member/log-limits.ts';
+import { EVENTUAL } from '../../dynamo/test-network.ts';
+import { linkAll, Nodes } from '../../node/test-nodes.ts';
+import { groupSeenBy, STRONG, StrongClient } from '../strong-nodes.ts';
+
+/** Short enough that a snapshot of 40 MiB takes longer than the log lasts. */
+const LOG_LIMITS = { ...DEFAULT_LOG_LIMITS, compactAfter: 1 << 20, maxBytes: 2 << 20 };
+
+const withShortLogs: EngineFactory = (options, host, counters) => {
+  const others = options.keyspaces.filter(({ policy }) => policy !== 'strong');
+  const strong = new StrongEngine([STRONG], host, options.replication.requestTimeoutMs, LOG_LIMITS);
+  return [...makeEngines({ ...options, keyspaces: others }, host, counters), strong];
+};
+
+it('A lost voter is replaced while clients write more than the log holds', () => {
+  const nodes = new Nodes();
+  const add = (name: string): void => void nodes.add(name, { keyspaces: [EVENTUAL, STRONG] }, {}, withShortLogs);
+  for (const name of ['n1', 'n2', 'n3']) add(name);
+  linkAll(nodes);
+  nodes.advance(5_000);
+  const client = new StrongClient(nodes, 'n1');
+  const value = 'x'.repeat(1 << 20);
+  for (let i = 0; i < 40; i++) expect(client.call(`SET k${i} ${value}`)).toBe('+OK\r\n');
+  nodes.kill('n3');
+  nodes.advance(1_000);
+  add('n3');
+  linkAll(nodes);
+  nodes.areSlow = true;
+  const writers = ['n1', 'n2'].map(name => new StrongClient(nodes, name));
+  for (const writer of writers) writer.send(`SET w ${value}`);
+  /** n3's role in the group after each change: first that of its lost member, then of its new one. */
+  const roles: string[] = [];
+  let written = 0;
+  for (let ms = 0; ms < 10_000 && roles.length < 4; ms += 20) {
+    const members = groupSeenBy(nodes, 'n1').members.filter(({ node }) => node === 'n3');
+    const role = members.map(({ isVoter }) => (isVoter ? 'voter' : 'learner')).join();
+    if (role !== roles.at(-1)) roles.push(role);
+    for (const writer of writers) {
+      const reply = writer.replies();
+      if (reply === '') continue;
+      expect(reply).toBe('+OK\r\n');
+      written++;
+      writer.send(`SET w ${value}`);
+    }
+    nodes.advance(20);
+  }
+  expect(roles).toEqual(['voter', '', 'learner', 'voter']);
+  // In MiB. The log holds a quarter of the keys.
+  expect(written).toBeGreaterThan(10);
+});
