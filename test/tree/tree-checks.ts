@@ -3,7 +3,7 @@
 /** Paths below `src/`, such as `raft/log.ts`, and their texts. */
 export type Tree = ReadonlyMap<string, string>;
 
-/** The layers of `src` and of two of its folders, from the lowest. A folder imports only from lower layers. */
+/** The layers of `src` and of some of its folders, from the lowest. A folder imports only from lower layers. */
 const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   '': [
     ['lib'],
@@ -13,9 +13,13 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ['types'],
     ['commands'],
     ['scripting', 'search'],
-    ['keyspaces'],
+    ['engine-host'],
+    ['records'],
+    ['engine'],
+    ['dynamo', 'mirror', 'strong'],
     ['node'],
     ['io', 'sim'],
+    ['tools'],
     ['cli'],
     ['index.ts', 'main.ts'],
     ['server-main.ts'],
@@ -27,10 +31,52 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ['failure-detector', 'replica-placement', 'ring-changes'],
     ['bootstrap'],
   ],
+  commands: [
+    ['syntax'],
+    ['permissions'],
+    ['ports'],
+    ['core'],
+    [
+      'acl',
+      'bitmaps',
+      'bloom',
+      'cluster',
+      'hashes',
+      'hyperloglog',
+      'json',
+      'lists',
+      'scripting',
+      'sentinel',
+      'sets',
+      'sorted-sets',
+      'streams',
+      'strings',
+      'transactions',
+    ],
+    ['connection', 'coterie', 'dispatch', 'geo', 'module-types.ts'],
+    ['keys', 'pubsub', 'server'],
+    ['search'],
+    ['all-commands.ts'],
+    ['execution'],
+  ],
+  strong: [['machine'], ['member'], ['shard'], ['keyspace']],
+  node: [
+    ['cluster', 'messages'],
+    ['persistence', 'pubsub', 'settings'],
+    ['connection', 'users'],
+    ['feeds', 'options'],
+    ['member'],
+    ['cluster-view', 'sessions'],
+    ['export', 'sentinel'],
+    ['admin'],
+    ['reporting'],
+    ['node.ts'],
+    ['console', 'metrics', 'tick-pacer.ts'],
+  ],
 };
 
 /** Folders that may do I/O: sockets, files, timers, the clock, the environment. */
-const SHELLS: readonly string[] = ['io', 'cli', 'main.ts', 'server-main.ts'];
+const SHELLS: readonly string[] = ['io', 'tools', 'cli', 'main.ts', 'server-main.ts'];
 
 /** Entry points: the command line, the package's exports, and worker threads. */
 export const ENTRIES: readonly string[] = [
@@ -97,6 +143,8 @@ const layerOf = (parent: string, name: string): number => LAYERS[parent]!.findIn
 function mayImport(path: string, target: string): boolean {
   // The simulator loads the WebAssembly modules of the package.
   if (folderOf(path) === 'sim' && target.startsWith('io/package/')) return true;
+  // A strong keyspace runs commands, and merges no records.
+  if (folderOf(path) === 'strong' && folderOf(target) === 'records') return false;
   const [from, to] = [path.split('/'), target.split('/')];
   const depth = from.findIndex((name, i) => name !== to[i]);
   const parent = from.slice(0, depth).join('/');
@@ -118,23 +166,9 @@ export function wrongDirections(tree: Tree): string[] {
   return faults;
 }
 
-const ENGINE = /^keyspaces\/(leaderless|mirror|strong)\//;
-
 /** The files of the tree that a file imports, for types or for values. */
 function dependenciesOf(tree: Tree, path: string): string[] {
   return importsOf(tree.get(path) ?? '').flatMap(({ from }) => (from.startsWith('.') ? resolve(path, from) : []));
-}
-
-/** Imports of an engine by another engine, or by the code that the engines share. */
-export function engineImports(tree: Tree): string[] {
-  const engineOf = (path: string): string | undefined => ENGINE.exec(path)?.[1];
-  return [...tree.keys()]
-    .filter(path => folderOf(path) === 'keyspaces')
-    .flatMap(path =>
-      dependenciesOf(tree, path)
-        .filter(target => engineOf(target) !== undefined && engineOf(target) !== engineOf(path))
-        .map(target => `${path} imports ${target}`),
-    );
 }
 
 /** One cycle for each back edge of a depth-first search. Imports of types count too. */
@@ -175,7 +209,7 @@ export function reachingForTheWorld(tree: Tree): string[] {
 }
 
 const APPLIES_ENTRIES =
-  /^(?:commands|types|scripting|protocol|keyspaces\/strong|search\/(?:schema|documents|expression|text))\/|^search\/[^/]+$/;
+  /^(?:commands|types|scripting|protocol|strong|search\/(?:schema|documents|expression|text))\/|^search\/[^/]+$/;
 /** Powers of two and of BigInts are exact, and Unicode never changes the category Cc. */
 const LEFT_TO_THE_RUNTIME =
   /\bMath\.(?:log\w*|exp\w*|pow|a?(?:sin|cos|tan)\w?|cbrt|hypot)\b|(?<!\b[24]|\dn) \*\* |\\[pP]\{(?!Cc)|\bDate\.parse|\bIntl\b|\.(?:normalize|localeCompare|toLocale\w+)\(/;

@@ -1,10 +1,10 @@
 import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs';
+import { posix } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { SLOW } from '../support/long.ts';
 import {
   deadFiles,
   ENTRIES,
-  engineImports,
   importCycles,
   importsOf,
   missingFiles,
@@ -34,22 +34,18 @@ describe('The tree', () => {
   it('is read: more than a hundred files, each folder of the design', () => {
     expect(TREE.size).toBeGreaterThan(100);
     const folders = new Set([...TREE.keys()].map(path => path.split('/')[0]));
-    for (const folder of ['lib', 'cluster', 'storage', 'keyspaces', 'node', 'io']) expect(folders).toContain(folder);
+    for (const folder of ['lib', 'cluster', 'storage', 'strong', 'node', 'io']) expect(folders).toContain(folder);
   });
 
   it('imports from lower layers only, and never between folders of one layer', () => {
     expect(wrongDirections(TREE)).toEqual([]);
   });
 
-  it('has no engine that imports another', () => {
-    expect(engineImports(TREE)).toEqual([]);
-  });
-
   it('has no import cycles', () => {
     expect(importCycles(TREE)).toEqual([]);
   });
 
-  it('imports modules of the runtime in io, cli and main.ts only', () => {
+  it('imports modules of the runtime in io, tools, cli and main.ts only', () => {
     expect(runtimeModules(TREE)).toEqual([]);
   });
 
@@ -123,32 +119,31 @@ describe('The checks detect', () => {
       'storage/b.ts': "import type { A } from '../raft/a.ts';\nimport {\n  x,\n  y,\n} from './missing.ts';\n",
       'cluster/ring/c.ts': "export { c } from '../failure-detector/c.ts';\n",
       'cluster/failure-detector/c.ts': "import '../ring/c.ts';\n",
-      'node/d.ts': "const later = import('../io/e.ts');\n",
+      'node/node.ts': "const later = import('../io/e.ts');\n",
       'io/e.ts': "import '../sim/f.ts';\n",
-      'sim/f.ts': "import '../node/d.ts';\n",
+      'sim/f.ts': "import '../node/node.ts';\n",
       'odd/g.ts': '',
     };
     expect(wrongDirections(tree(files))).toEqual([
       'raft/a.ts imports storage/b.ts',
       'storage/b.ts imports storage/missing.ts, which is not there',
       'cluster/ring/c.ts imports cluster/failure-detector/c.ts',
-      'node/d.ts imports io/e.ts',
+      'node/node.ts imports io/e.ts',
       'io/e.ts imports sim/f.ts',
       'odd/g.ts: odd has no layer',
     ]);
   });
 
-  it('an engine that another engine or shared code imports', () => {
-    const files = {
-      'keyspaces/mirror/a.ts': "import { b } from '../strong/b.ts';\nimport { c } from '../c.ts';\n",
-      'keyspaces/c.ts': "import type { B } from './strong/b.ts';\n",
-      'keyspaces/strong/b.ts': "import { d } from './group/d.ts';\n",
-      'node/e.ts': "import { b } from '../keyspaces/strong/b.ts';\n",
-    };
-    expect(engineImports(tree(files))).toEqual([
-      'keyspaces/mirror/a.ts imports keyspaces/strong/b.ts',
-      'keyspaces/c.ts imports keyspaces/strong/b.ts',
-    ]);
+  it.for([
+    ['mirror/a.ts', 'strong/keyspace/b.ts'],
+    ['records/a.ts', 'dynamo/b.ts'],
+    ['strong/shard/a.ts', 'records/b.ts'],
+    ['strong/machine/a.ts', 'strong/member/b.ts'],
+    ['node/member/a.ts', 'node/sessions/b.ts'],
+    ['commands/core/a.ts', 'commands/strings/b.ts'],
+  ] as const)('that %s imports %s', ([path, target]) => {
+    const files = { [path]: `import './${posix.relative(posix.dirname(path), target)}';\n`, [target]: '' };
+    expect(wrongDirections(tree(files))).toEqual([`${path} imports ${target}`]);
   });
 
   it('an import cycle, also of types, but not a diamond', () => {
