@@ -37,11 +37,11 @@ export class CommandNames<T extends { readonly name: string }> {
 /** Longer than any command's name. */
 const MAX_HASHED_BYTES = 32;
 
-/** FNV-1a of the name in lower case. */
+/** FNV-1a of the name, without the bit that tells upper from lower case. */
 function hashOf(name: Uint8Array): number {
   let hash = 0x811c9dc5 | 0;
   const end = Math.min(name.length, MAX_HASHED_BYTES);
-  for (let i = 0; i < end; i++) hash = Math.imul(hash ^ lower(name[i]!), 0x01000193);
+  for (let i = 0; i < end; i++) hash = Math.imul(hash ^ (name[i]! | 0x20), 0x01000193);
   return hash ^ (hash >>> 15);
 }
 

@@ -16,7 +16,7 @@ const CALLS = {
   '16 RPOP l#': 448,
   '16 ZADD z# 1 m': 312,
   '8 GET s#;SET s# v': 287,
-  [`16 ${SCRIPT}`]: 795,
+  [`16 ${SCRIPT}`]: 781,
   '1 SET s# v': 448,
   '1 GET s#': 449,
 };
