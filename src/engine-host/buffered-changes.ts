@@ -1,5 +1,5 @@
 import { ByteWriter } from '../lib/byte-writer.ts';
-import { ownCopy } from '../lib/own-bytes.ts';
+import { isReused, ownCopy } from '../lib/own-bytes.ts';
 import type { Disk, StagedChanges } from '../lib/ports/disk.ts';
 import { keyName } from '../protocol/redis/key-limits.ts';
 import { MAX_INLINE_VALUE } from '../storage/hash-table/record-layout.ts';
@@ -59,7 +59,9 @@ export class BufferedChanges implements Changes {
     if (tail === undefined && (this.#stagedBytes < COALESCE_AFTER_BYTES || value.length < MIN_COALESCED_BYTES))
       return this.#hold(key, value);
     const { size } = this.#latest;
-    this.#latest.set(keyName(key), { value: ownCopy(value), tail });
+    // The store may move or free a value in its slab before the disk has written it.
+    const kept = tail !== undefined && isReused(tail) ? ownCopy(tail) : tail;
+    this.#latest.set(keyName(key), { value: ownCopy(value), tail: kept });
     if (this.#latest.size > size) this.#newKeyBytes += key.length;
     if (this.#latest.size > this.#maxLatest || this.#newKeyBytes > MAX_COALESCED_KEY_BYTES) this.#spill();
   }

@@ -5,7 +5,7 @@ import type { StoredRecord } from './records/record.ts';
 export interface RecordJournal {
   /**
    * The store now has this record for the key. The arguments are valid only until the call returns, except a value above
-   * `MAX_INLINE_VALUE`, which is the store's own.
+   * `MAX_INLINE_VALUE` whose memory is not reused (`isReused`).
    */
   recordStored(slot: number, key: Uint8Array, record: StoredRecord): void;
   recordRemoved(slot: number, key: Uint8Array): void;

@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { BufferedChanges } from '../../src/engine-host/buffered-changes.ts';
 import type { Changes } from '../../src/engine-host/record-table.ts';
+import { markReused } from '../../src/lib/own-bytes.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { stageFor } from '../../src/sim/disk/simulated-disk.ts';
 import { COALESCED_KEYS, MIN_COALESCED_BYTES } from '../../src/types/dataset/changes.ts';
@@ -57,6 +58,17 @@ test('Of many large values, most reach the disk by reference', () => {
   for (let key = 0; key < 200; key++) held.put(Buffer.of(key), Buffer.of(), value);
   held.release();
   expect(put.mock.calls.filter(([, , tail]) => tail === value).length).toBeGreaterThan(180);
+});
+
+test('A value in reused memory reaches the disk as it was put', () => {
+  const put = vi.fn<Changes['put']>();
+  const held = bufferFor({ put, delete() {}, deleteRange() {} });
+  const page = Buffer.alloc(20_000, 'a');
+  markReused(page.buffer);
+  held.put(Buffer.of(1), Buffer.of(), page);
+  page.fill('b');
+  held.release();
+  expect(Buffer.alloc(20_000, 'a').equals(put.mock.calls[0]![2]!)).toBe(true);
 });
 
 test('Long keys do not pile up on the heap', SLOW, () => {

@@ -1,5 +1,6 @@
 import { assert } from '../../lib/assert.ts';
 import { Histogram } from '../../lib/histogram.ts';
+import { isReused } from '../../lib/own-bytes.ts';
 import {
   type Disk,
   type DiskDone,
@@ -114,6 +115,10 @@ export class SimulatedDisk implements Disk {
   }
 
   put(key: Uint8Array, value: Uint8Array, tail?: Uint8Array): void {
+    assert(
+      tail === undefined || !isReused(tail),
+      'Cannot put a tail: a real disk may keep it, and its memory is reused',
+    );
     const whole = Uint8Array.from(tail === undefined ? value : Buffer.concat([value, tail]));
     this.#add({ change: 'put', key: named(key), value: whole }, key.length + whole.length);
   }
