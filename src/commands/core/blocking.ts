@@ -12,8 +12,6 @@ import { textOf } from '../syntax/arguments.ts';
 export interface Blocking {
   /** In milliseconds; Infinity for no timeout; undefined if this call does not block. @throws CommandError */
   timeoutMsOf(args: readonly Buffer[]): number | undefined;
-  /** A quick test: false only if this call does not block. Absent if every call may. */
-  mayBlock?(args: readonly Buffer[]): boolean;
   /** @throws CommandError if an argument other than the timeout is invalid. */
   awaited(args: readonly Buffer[]): Awaited;
   /** Whether an argument means "from now on", such as `$` in `XREAD`. */

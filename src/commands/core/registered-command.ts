@@ -51,6 +51,11 @@ export class RegisteredCommand implements CommandSpec {
   readonly usesKeyspace: boolean;
   /** Whether the command needs a bootstrapped cluster. */
   readonly needsCluster: boolean;
+  /**
+   * Whether the command is a barrier on its connection: blocking, whole-keyspace and pub/sub commands are. A subscriber
+   * therefore sees the writes that preceded a published message.
+   */
+  readonly isBarrier: boolean;
   readonly blocking: Blocking | undefined;
   readonly isWrite: boolean;
   /** Whether the command is refused above `maxmemory`. */
@@ -61,6 +66,8 @@ export class RegisteredCommand implements CommandSpec {
   readonly isNoScript: boolean;
   /** Whether the command leaves the replica unchanged. Even a read-only script may be added to the cache. */
   readonly isPureRead: boolean;
+  /** Whether the command can be part of a run in a strong keyspace. */
+  readonly joinsRuns: boolean;
   /** Whether the first argument is the only key that the command accesses. */
   readonly hasOneKey: boolean;
   /** Whether the command resets the idle time of its keys. A script leaves that to the commands that it calls. */
@@ -80,8 +87,6 @@ export class RegisteredCommand implements CommandSpec {
   readonly event: KeyEvent | undefined;
   readonly #run: (context: CommandContext<Server>) => void;
   readonly #runOnReplica: (context: ReplicaContext) => void;
-  readonly #isAlwaysBarrier: boolean;
-  readonly #fitsRuns: boolean;
   readonly #keyCountAt: number | undefined;
   readonly #optionalKeyIndexes: Command['optionalKeyIndexes'];
   readonly #needsTransaction: Command['needsTransaction'];
@@ -112,13 +117,14 @@ export class RegisteredCommand implements CommandSpec {
     this.usesKeyspace = this.hasKeys || isOnAllKeys || scope === 'databases' || scope === 'scripts';
     this.needsCluster = this.usesKeyspace || scope === 'channels';
     this.blocking = scope === 'dataset' ? definition.blocking : undefined;
-    this.#isAlwaysBarrier = definition.isBarrier === true || isOnAllKeys || flags.includes('pubsub');
+    this.isBarrier =
+      definition.isBarrier === true || isOnAllKeys || flags.includes('pubsub') || this.blocking !== undefined;
     this.isWrite = this.has('write') || (scope === 'scripts' && definition.mayWrite);
     this.mayGrow = this.has('denyoom');
     this.isOnScripts = scope === 'scripts';
     this.isNoScript = this.has('noscript');
     this.isPureRead = !this.isWrite && !this.isOnScripts && this.has('readonly');
-    this.#fitsRuns = ['keys', 'dataset', 'scripts'].includes(scope) && this.hasKeys && !this.#isAlwaysBarrier;
+    this.joinsRuns = ['keys', 'dataset', 'scripts'].includes(scope) && this.hasKeys && !this.isBarrier;
     this.hasOneKey =
       this.hasKeys && keys.first === 1 && keys.last === 1 && !isElsewhere && definition.keyPatternIndex === undefined;
     this.touchesKeys = this.hasKeys && !this.isOnScripts && !INSPECTS.test(this.fullName);
@@ -144,24 +150,6 @@ export class RegisteredCommand implements CommandSpec {
 
   has(flag: CommandFlag): boolean {
     return this.definition.flags.includes(flag);
-  }
-
-  /** False for a call that certainly does not block, such as `XREAD` without `BLOCK`. */
-  mayBlock(args: readonly Buffer[]): boolean {
-    return this.blocking !== undefined && this.blocking.mayBlock?.(args) !== false;
-  }
-
-  /**
-   * Whether the call is a barrier on its connection: blocking, whole-keyspace and pub/sub commands are. A subscriber
-   * therefore sees the writes that preceded a published message.
-   */
-  isBarrier(args: readonly Buffer[]): boolean {
-    return this.#isAlwaysBarrier || this.mayBlock(args);
-  }
-
-  /** Whether the call can be part of a run in a strong keyspace. */
-  joinsRuns(args: readonly Buffer[]): boolean {
-    return this.#fitsRuns && (this.blocking === undefined || !this.mayBlock(args));
   }
 
   /** Like `isReplicable`, for a script in a log entry of this version. */

@@ -55,9 +55,7 @@ const XREADGROUP: DatasetCommand = {
 function streamIndexes(args: readonly Buffer[]): number[] {
   let at = 1;
   while (at < args.length && !isKeyword(args[at]!, 'streams')) at += isKeyword(args[at]!, 'group') ? 3 : 1;
-  const indexes: number[] = [];
-  for (let left = (args.length - 1 - at) >> 1; left > 0; left--) indexes.push(++at);
-  return indexes;
+  return Array.from({ length: Math.max(0, args.length - 1 - at) >> 1 }, (_, i) => at + 1 + i);
 }
 
 // Blocking
@@ -67,7 +65,6 @@ const MAX_AFTER_BLOCKING = 1_000;
 
 function blockingRead(isGroup: boolean): Blocking {
   return {
-    mayBlock: args => args.some(argument => isKeyword(argument, 'block')),
     timeoutMsOf(args) {
       const { blockMs, ids } = parseRead(args, isGroup, { isInScript: false, logVersion: Number.POSITIVE_INFINITY });
       // Reading a consumer's history never blocks.

@@ -140,13 +140,13 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   /** Starts a command or script. If others may `join` it, it waits for `submitOpenRun`. */
   run(args: readonly Buffer[], command: RegisteredCommand): void {
     if (command.isOnIndexes) return this.#search(args, command);
-    const timeoutMs = command.mayBlock(args) ? timeoutIn(args, command.blocking!) : undefined;
+    const timeoutMs = command.blocking && timeoutIn(args, command.blocking);
     if (timeoutMs !== undefined) return this.#block(args, command, timeoutMs);
     const request = new ClientRequest(this, [args], [command], command);
     request.caller = command.isOnScripts ? this.#callerOfScript(args, command) : this.#callerOf(false);
     request.mayBeStale = request.isRead && this.#mayBeStale(args);
     this.#begin(request);
-    if (!command.joinsRuns(args)) return this.#queue.submit(request);
+    if (!command.joinsRuns) return this.#queue.submit(request);
     request.mayShare = command.isWrite && command.hasOneKey && !request.caller && request.deadlineMs === undefined;
     this.#open = request;
   }

@@ -28,7 +28,6 @@ const KEY = fc.constantFrom(`${MOVES}a`, `${MOVES}b`, `${STAYS}c`);
 const ON_KEYS = fc.constantFrom(
   ...['GET #', 'SET # 1', 'SET # x', 'INCR #', 'DEL #', 'RPUSH # e', 'LPOP #', 'LRANGE # 0 -1', 'HSET # f v'],
   ...['HGETALL #', `MGET # ${STAYS}c`, `MSET # 2 ${STAYS}c 3`, `RENAME # ${MOVES}b`],
-  ...['XADD # 0-* f v', 'XGROUP CREATE # g 0 MKSTREAM', 'XREADGROUP GROUP g c STREAMS # >', 'XREAD STREAMS # 0'],
 );
 const BETWEEN_RUNS = fc.constantFrom(
   ...['PING', 'GET', 'NOSUCH', 'SELECT 0', 'SELECT 1', 'CLIENT REPLY SKIP', 'WATCH #', 'MULTI;INCR #;EXEC'],
@@ -99,16 +98,6 @@ describe('The commands of one socket read', () => {
     const [reads, writes] = [watchBatches('read'), watchBatches('write')];
     expect(client.pipeline(['EXISTS k', 'EXISTS k', 'INCR k', 'EXISTS k', 'INCR k'])).toBe(':0 :0 :1 :1 :2');
     expect([reads(), writes()]).toEqual([[[2]], [[3]]]);
-  });
-
-  it('include a read of a stream, unless it may block', () => {
-    const client = cluster().client('n1', 'XGROUP CREATE s g 0 MKSTREAM');
-    const writes = watchBatches('write');
-    const read = 'XREADGROUP GROUP g c NOACK STREAMS s >';
-    client.pipeline(['XADD s 1 f v', read, 'XADD s 2 f v', 'XREAD STREAMS s 0']);
-    expect(writes()).toEqual([[4]]);
-    client.pipeline(['XADD s 3 f v', read.replace('NOACK', 'BLOCK 0'), 'XADD s 4 f v']);
-    expect(writes().slice(1).flat()).toEqual([1, 1, 1]);
   });
 
   it('are refused one by one when memory is full', () => {
@@ -240,16 +229,6 @@ describe('The transactions of one socket read', () => {
     const client = cluster({ ttlMs: 100_000 }, 1).client('n1');
     client.pipeline(each('INCR a', 'INCR b'));
     expect(client.pipeline(['PERSIST a', 'PERSIST b'])).toBe(':1 :1');
-  });
-
-  it('include a read of a stream, unless it may block', () => {
-    const client = cluster().client('n1', 'XGROUP CREATE s g 0 MKSTREAM');
-    const writes = watchBatches('write');
-    const read = 'XREADGROUP GROUP g c NOACK STREAMS s >';
-    client.pipeline(['XADD s 1 f v', read, 'XADD s 2 f v', 'XREAD STREAMS s 0']);
-    expect(writes()).toEqual([[4]]);
-    client.pipeline(['XADD s 3 f v', read.replace('NOACK', 'BLOCK 0'), 'XADD s 4 f v']);
-    expect(writes().slice(1).flat()).toEqual([1, 1, 1]);
   });
 
   it('are refused one by one when memory is full', () => {
