@@ -1,4 +1,5 @@
 // @module-tag heavy
+import { connect } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { SLOW } from '../support/long.ts';
 import { peakResidentMibOf } from '../support/resident-memory.ts';
@@ -23,5 +24,19 @@ it('A small node stays within its memory while many clients read one large hash'
   for (const [i, client] of clients.entries()) await client.hset('h', `f${i}`, 'v'.repeat(25_000));
   const counts = await Promise.all(clients.map(async client => (await client.hvalsBuffer('h')).length));
   expect(new Set(counts)).toEqual(new Set([clients.length]));
+  expect(peakResidentMibOf(cluster.nodes[0]!.pid)).toBeLessThan(512);
+});
+
+it('A small node stays within its memory while many clients do not read their long replies', SLOW, async () => {
+  const cluster = await TestCluster.start(1, SMALL_NODE);
+  onTestFinished(() => cluster.stop());
+  const client = cluster.client(0, 0);
+  await client.set('k', 'v'.repeat(250_000));
+  const sockets = Array.from({ length: 800 }, () => connect(client.options.port!, '127.0.0.1').on('error', () => {}));
+  onTestFinished(() => sockets.forEach(socket => void socket.destroy()));
+  for (const socket of sockets) socket.write(`MGET${' k'.repeat(10)}\r\n`.repeat(4));
+  const stat = async (name: string) => Number(new RegExp(`${name}:(\\d+)`).exec(await client.info())![1]);
+  const countClosed = async () => (await stat('total_connections_received')) - (await stat('connected_clients'));
+  await until('the node has disconnected a quarter', async () => (await countClosed()) > sockets.length / 4);
   expect(peakResidentMibOf(cluster.nodes[0]!.pid)).toBeLessThan(512);
 });

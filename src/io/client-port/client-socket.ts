@@ -40,6 +40,11 @@ export interface ClientLimits {
 
 /** A connection's commands are paused while this many reply bytes are unread. */
 const OUTPUT_HIGH_WATER_BYTES = 1024 * 1024;
+/**
+ * This many reply bytes are written before the next command runs. The socket takes them in one write, so their blocks
+ * are either reused at once, or count as unread.
+ */
+const EARLY_WRITE_BYTES = 256 * 1024;
 
 /** The `PER_CLIENT` limits assume cheap commands. Thousands of CRDT updates take far longer, so a pipeline is also timed. */
 const MAX_RUN_MS = 20;
@@ -194,7 +199,7 @@ export class ClientSocketPump implements Sender, Reader {
   #countMemory(): void {
     const { account } = this.session;
     if (this.#isReleased) account.count(0, 0);
-    else account.count(this.#decoder.heldBytes, this.unreadBytes + account.replyBytes);
+    else account.count(this.#decoder.heldBytes, this.#heldReplyBytes);
   }
 
   #mayRead(): boolean {
@@ -206,7 +211,11 @@ export class ClientSocketPump implements Sender, Reader {
   }
 
   get backlogBytes(): number {
-    return this.unreadBytes + this.session.account.replyBytes + this.session.account.unsentBytes;
+    return this.#heldReplyBytes + this.session.account.unsentBytes;
+  }
+
+  get #heldReplyBytes(): number {
+    return (this.#state === 'orphaned' ? 0 : this.#unread.heldBytes) + this.session.account.replyBytes;
   }
 
   /** The limit on commands that are read although they cannot run yet. */
@@ -383,7 +392,7 @@ export class ClientSocketPump implements Sender, Reader {
     }
     const { output } = this.session;
     const { unsentBytes } = this.session.account;
-    if (output.byteLength >= OUTPUT_HIGH_WATER_BYTES || unsentBytes > 0) this.#writeOutput();
+    if (output.byteLength >= EARLY_WRITE_BYTES || unsentBytes > 0) this.#writeOutput();
     const { byteLength } = this.#unread;
     return (
       (byteLength > 0 && byteLength >= this.#highWaterBytes) ||

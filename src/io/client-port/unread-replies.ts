@@ -6,6 +6,9 @@ import { EagerWriter, writeParts } from '../write-parts.ts';
 /** Limit on one socket write. The socket reports only complete writes, so this is also the precision of `readBytes`. */
 const MAX_WRITE_BYTES = 1024 * 1024;
 
+/** About the most that the kernel accepts for a client that does not read. */
+const KERNEL_BUFFER_BYTES = 4 * 1024 * 1024;
+
 const NOTHING = Buffer.alloc(0);
 
 /**
@@ -21,6 +24,7 @@ export class UnreadReplies {
   readonly #waiting = new Fifo<Buffer>();
   #waitingBytes = 0;
   #addedBytes = 0;
+  #lastSentBytes = 0;
 
   /** @param onWritten called when `sendMore` can make progress, or reply buffers may be reused. */
   constructor(socket: Socket, onWritten: () => void) {
@@ -32,6 +36,12 @@ export class UnreadReplies {
 
   get byteLength(): number {
     return this.#waitingBytes + this.#socket.writableLength;
+  }
+
+  /** `byteLength`, and the start of the last replies: its memory is reused only once all of them are written. */
+  get heldBytes(): number {
+    const { byteLength } = this;
+    return byteLength === 0 ? 0 : Math.max(byteLength, Math.min(this.#lastSentBytes, byteLength + KERNEL_BUFFER_BYTES));
   }
 
   /** The bytes that the client has read since it connected. */
@@ -52,6 +62,7 @@ export class UnreadReplies {
   /** @param bytes the length of all segments. */
   send(segments: readonly Buffer[], bytes: number): void {
     this.#addedBytes += bytes;
+    this.#lastSentBytes = bytes;
     if (bytes <= MAX_WRITE_BYTES && !this.isWaiting) {
       this.#writer.write(segments, this.#afterEachWrite);
       return;
