@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { LinkedNodes } from '../../node/linked-nodes.ts';
 import type { Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { groupSeenBy, StrongClient, threeStrong } from '../strong-nodes.ts';
@@ -85,6 +86,15 @@ describe('Clients blocked on a stream', () => {
     expect(idle.map(client => client.replies())).toEqual([entries('s', '1-7'), '', '']);
     // The entry, and one command that has read it.
     expect(lastIndex(nodes)).toBe(before + 2);
+  });
+
+  it('are not overtaken by a producer that pipelines an XREADGROUP after its XADD', () => {
+    const nodes = new LinkedNodes();
+    nodes.defersSoon = true;
+    const producer = nodes.client('n1', 'SELECT 3', 'XGROUP CREATE s g $ MKSTREAM');
+    const consumer = waiting(nodes, 'n1', 'XREADGROUP GROUP g c BLOCK 0 STREAMS s >');
+    expect(producer.pipeline(['XADD s 1-1 f v', 'XREADGROUP GROUP g p STREAMS s >'])).toBe('$3 1-1 *-1');
+    expect(consumer.replies()).toBe(entries('s', '1-1'));
   });
 
   it('are notified when their group or their stream is deleted', SLOW, () => {
