@@ -1,9 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
+import { closeSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { EagerWriter } from '../../src/io/write-parts.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 async function connection(): Promise<{ client: Socket; socket: Socket }> {
   const server = createServer().listen(0, '127.0.0.1');
@@ -46,12 +49,20 @@ it("loses nothing when the kernel's buffer fills", async () => {
   expect((await buffer(client)).equals(Buffer.concat(sent))).toBe(true);
 });
 
-it('writes nothing to the connection that has taken over the descriptor of a destroyed one', async () => {
+it('writes nothing to the file that has taken over the descriptor of a destroyed socket', async () => {
   const { socket } = await connection();
   const writer = new EagerWriter(socket);
-  await once(socket.destroy(), 'close');
-  const later = await Promise.all([connection(), connection()]);
+  const { fd } = Reflect.get(socket, '_handle') as { fd: number };
+  const folder = temporaryDirectory();
+  const path = join(folder, 'file');
+  socket.destroy();
+  // The kernel hands out the lowest free descriptor.
+  const files = [openSync(path, 'a')];
+  while (files.at(-1)! < fd) files.push(openSync(path, 'a'));
+  onTestFinished(() => {
+    for (const file of files) closeSync(file);
+    rmSync(folder, { recursive: true });
+  });
   writer.write([Buffer.from('secret')]);
-  const ends = later.flatMap(({ client, socket }) => [client.end(), socket.end()]);
-  expect(await Promise.all(ends.map(async end => String(await buffer(end))))).toEqual(['', '', '', '']);
+  expect([files.at(-1), readFileSync(path, 'utf8')]).toEqual([fd, '']);
 });
