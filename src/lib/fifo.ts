@@ -3,7 +3,7 @@ const MAX_TAKEN = 1_024;
 
 /** A first-in, first-out queue. `drop` takes constant time on average. */
 export class Fifo<T> {
-  readonly #items: T[] = [];
+  readonly #items: (T | undefined)[] = [];
   #first = 0;
   /** Most queues are empty, and are asked often. This spares them a cache miss on the array. */
   #length = 0;
@@ -31,7 +31,8 @@ export class Fifo<T> {
     this.#length--;
     // `length = 0` would free the array's memory, which the next element needs again.
     if (this.#items.length === 1) return void this.#items.pop();
-    this.#first++;
+    // It may be large, and its owner no longer counts its memory.
+    this.#items[this.#first++] = undefined;
     if (this.#first === this.#items.length) {
       this.#items.length = 0;
       this.#first = 0;

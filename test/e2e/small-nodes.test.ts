@@ -1,5 +1,6 @@
 // @module-tag heavy
 import { connect } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { SLOW } from '../support/long.ts';
 import { peakResidentMibOf } from '../support/resident-memory.ts';
@@ -39,4 +40,31 @@ it('A small node stays within its memory while many clients do not read their lo
   const countClosed = async () => (await stat('total_connections_received')) - (await stat('connected_clients'));
   await until('the node has disconnected a quarter', async () => (await countClosed()) > sockets.length / 4);
   expect(peakResidentMibOf(cluster.nodes[0]!.pid)).toBeLessThan(512);
+});
+
+it.for([
+  { command: 'GET long', values: 1, valueBytes: 5_000_000 },
+  { command: `MGET${' short'.repeat(20)}`, values: 20, valueBytes: 250_000 },
+])('A small node serves clients that slowly read $values × $valueBytes bytes', SLOW, async each => {
+  const cluster = await TestCluster.start(1, SMALL_NODE);
+  onTestFinished(() => cluster.stop());
+  const client = cluster.client(0, 0);
+  const value = Buffer.alloc(each.valueBytes, 'a value');
+  await client.mset('long', value, 'short', value);
+  const header = each.values > 1 ? `*${each.values}\r\n` : '';
+  const reply = Buffer.from(header + `$${value.length}\r\n${value}\r\n`.repeat(each.values));
+  const readsReply = async (): Promise<boolean> => {
+    const socket = connect(client.options.port!, '127.0.0.1');
+    socket.write(`${each.command}\r\n`);
+    // Longer than all clients may have to wait for slow ones. Meanwhile the kernel holds most of the reply.
+    await sleep(3_000);
+    let at = 0;
+    for await (const chunk of socket as AsyncIterable<Buffer>) {
+      if (!chunk.equals(reply.subarray(at, at + chunk.length))) return false;
+      at += chunk.length;
+      if (at === reply.length) return true;
+    }
+    return false;
+  };
+  expect(await Promise.all(Array.from({ length: 32 }, readsReply))).not.toContain(false);
 });

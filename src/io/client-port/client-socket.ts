@@ -199,7 +199,7 @@ export class ClientSocketPump implements Sender, Reader {
   #countMemory(): void {
     const { account } = this.session;
     if (this.#isReleased) account.count(0, 0);
-    else account.count(this.#decoder.heldBytes, this.#heldReplyBytes);
+    else account.count(this.#decoder.heldBytes, this.unreadBytes + account.replyBytes);
   }
 
   #mayRead(): boolean {
@@ -211,11 +211,7 @@ export class ClientSocketPump implements Sender, Reader {
   }
 
   get backlogBytes(): number {
-    return this.#heldReplyBytes + this.session.account.unsentBytes;
-  }
-
-  get #heldReplyBytes(): number {
-    return (this.#state === 'orphaned' ? 0 : this.#unread.heldBytes) + this.session.account.replyBytes;
+    return this.unreadBytes + this.session.account.replyBytes + this.session.account.unsentBytes;
   }
 
   /** The limit on commands that are read although they cannot run yet. */
@@ -430,8 +426,8 @@ export class ClientSocketPump implements Sender, Reader {
     } else {
       return;
     }
-    if (unread.byteLength === 0) output.recycle();
-    else if (unread.byteLength > this.#limits.outputBufferLimitBytes) this.#watchReader();
+    output.recycleWritten(unread.byteLength);
+    if (unread.byteLength > this.#limits.outputBufferLimitBytes) this.#watchReader();
   }
 
   /** Moves published messages to the output, within the limits of the socket and of this iteration. */
@@ -458,9 +454,9 @@ export class ClientSocketPump implements Sender, Reader {
   }
 
   #repliesWritten(): void {
+    this.session.output.recycleWritten(this.#unread.byteLength);
     // The rest of a long reply is sent in later iterations, so that other clients are served in between.
     if (this.#unread.isWaiting) return this.wake();
-    if (this.#unread.byteLength === 0) this.session.output.recycle();
     this.pump();
   }
 

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { Fifo } from '../../lib/fifo.ts';
+import { ownCopy } from '../../lib/own-bytes.ts';
 import { EagerWriter, writeParts } from '../write-parts.ts';
 
 /** Limit on one socket write. The socket reports only complete writes, so this is also the precision of `readBytes`. */
@@ -24,7 +25,6 @@ export class UnreadReplies {
   readonly #waiting = new Fifo<Buffer>();
   #waitingBytes = 0;
   #addedBytes = 0;
-  #lastSentBytes = 0;
 
   /** @param onWritten called when `sendMore` can make progress, or reply buffers may be reused. */
   constructor(socket: Socket, onWritten: () => void) {
@@ -36,12 +36,6 @@ export class UnreadReplies {
 
   get byteLength(): number {
     return this.#waitingBytes + this.#socket.writableLength;
-  }
-
-  /** `byteLength`, and the start of the last replies: its memory is reused only once all of them are written. */
-  get heldBytes(): number {
-    const { byteLength } = this;
-    return byteLength === 0 ? 0 : Math.max(byteLength, Math.min(this.#lastSentBytes, byteLength + KERNEL_BUFFER_BYTES));
   }
 
   /** The bytes that the client has read since it connected. */
@@ -62,7 +56,6 @@ export class UnreadReplies {
   /** @param bytes the length of all segments. */
   send(segments: readonly Buffer[], bytes: number): void {
     this.#addedBytes += bytes;
-    this.#lastSentBytes = bytes;
     if (bytes <= MAX_WRITE_BYTES && !this.isWaiting) {
       this.#writer.write(segments, this.#afterEachWrite);
       return;
@@ -71,7 +64,11 @@ export class UnreadReplies {
     if (!this.isWaiting && this.#socket.writableLength > 0) writeParts(this.#socket, [NOTHING], this.#onWritten);
     for (const segment of segments) {
       for (let at = 0; at < segment.length; at += MAX_WRITE_BYTES) {
-        this.#waiting.put(segment.subarray(at, at + MAX_WRITE_BYTES));
+        const chunk = segment.subarray(at, at + MAX_WRITE_BYTES);
+        // A view retains its whole segment, but only the unwritten bytes count. They may be a small part of one whose
+        // start the kernel takes at once, so its end is copied. Of a longer segment, at least half stays unwritten.
+        const isCopied = 2 * at >= segment.length && segment.length < 2 * KERNEL_BUFFER_BYTES;
+        this.#waiting.put(isCopied ? ownCopy(chunk) : chunk);
       }
     }
     this.#waitingBytes += bytes;

@@ -15,6 +15,12 @@ const NO_BLOCK: Buffer = Buffer.alloc(0);
 const LONG_REPLY_BYTES = 4 << 20;
 const LARGE_BLOCK_BYTES = 1 << 20;
 
+interface FullBlock {
+  readonly block: Buffer;
+  /** The number of pending bytes up to its end. */
+  readonly end: number;
+}
+
 interface LargeBlock {
   readonly memory: ArrayBuffer;
   /** The number of pending bytes before it. */
@@ -32,7 +38,7 @@ interface LargeBlock {
  * 1. `takeSegments` lends the pending bytes to the socket. Later bytes are written after them or into another block,
  *    so lent bytes are never overwritten.
  * 2. `recycle` says that the socket has passed all lent bytes to the kernel (`socket.writableLength === 0`). Only then
- *    are blocks reused, by this writer or another one.
+ *    are blocks reused, by this writer or another one. `recycleWritten` does so for the start of a long reply.
  * 3. Without `recycle`, the next `takeSegments` drops the lent blocks, and the garbage collector frees them once the
  *    socket has finished. That is slower, but correct.
  */
@@ -47,9 +53,11 @@ export class ReplyBuffer {
   #segments: Buffer[] = [];
   #segmentsBytes = 0;
   /** Full blocks whose bytes are in `#segments`. */
-  #full: Buffer[] = [];
+  #full: FullBlock[] = [];
   /** Full blocks whose bytes were lent by the last `takeSegments`. */
-  #lent: Buffer[] = [];
+  #lent: FullBlock[] = [];
+  /** How many bytes that call has lent. */
+  #lentBytes = 0;
   /** Those that have never been lent. They are freed explicitly: the garbage collector would let several replies pile up. */
   #large: LargeBlock[] = [];
 
@@ -79,6 +87,7 @@ export class ReplyBuffer {
     this.#seal();
     const segments = this.#segments;
     this.#segments = [];
+    this.#lentBytes = this.#segmentsBytes;
     this.#segmentsBytes = 0;
     this.#lent = this.#full;
     this.#full = [];
@@ -157,11 +166,24 @@ export class ReplyBuffer {
 
   /** Call this when the socket no longer reads any bytes taken so far. Pending bytes are not affected. */
   recycle(): void {
-    for (const block of this.#lent) this.#release(block, block.length);
+    for (const { block } of this.#lent) this.#release(block, block.length);
     if (this.#lent.length > 0) this.#lent = [];
     if (this.byteLength > 0 || this.#block === NO_BLOCK) return;
     this.#release(this.#block, this.#end);
     this.#use(NO_BLOCK);
+  }
+
+  /**
+   * Like `recycle`, while the socket may still read the end of the bytes taken so far. So a slow client holds little more
+   * memory than it has yet to read.
+   */
+  recycleWritten(unwrittenBytes: number): void {
+    if (unwrittenBytes === 0) return this.recycle();
+    const lent = this.#lent;
+    while (lent.length > 0 && lent[0]!.end <= this.#lentBytes - unwrittenBytes) {
+      const { block } = lent.shift()!;
+      this.#release(block, block.length);
+    }
   }
 
   /** Like `takeSegments`, but the caller owns the result: its blocks are never reused. */
@@ -258,7 +280,7 @@ export class ReplyBuffer {
 
   #nextBlock(): void {
     this.#seal();
-    if (this.#block !== NO_BLOCK) this.#full.push(this.#block);
+    if (this.#block !== NO_BLOCK) this.#full.push({ block: this.#block, end: this.#segmentsBytes });
     if (this.#segmentsBytes < LONG_REPLY_BYTES) return this.#use(this.#pool.acquire());
     const block = Buffer.allocUnsafeSlow(LARGE_BLOCK_BYTES);
     this.#large.push({ memory: block.buffer, offset: this.#segmentsBytes });

@@ -11,14 +11,16 @@ it('a long reply is sent after a short one that the kernel has not taken at once
   await until('all is written', () => unread.byteLength === 0);
 });
 
-it('a reply counts as held until its end is written', () => {
-  const writes: (() => void)[] = [];
-  const socket = new Writable({ write: (_chunk, _encoding, done) => void writes.push(done) });
+it('the last part of a reply does not retain the parts that are written', () => {
+  const writes: [Buffer, () => void][] = [];
+  const socket = new Writable({ write: (chunk, _encoding, done) => void writes.push([chunk, done]) });
   const unread = new UnreadReplies(socket as Socket, () => {});
-  unread.send([Buffer.alloc(2 << 20)], 2 << 20);
-  writes.pop()!();
-  expect([unread.byteLength, unread.heldBytes]).toEqual([1 << 20, 2 << 20]);
-  unread.sendMore();
-  writes.pop()!();
-  expect(unread.heldBytes).toBe(0);
+  const reply = Buffer.alloc(5_000_000, 'a reply');
+  unread.send([reply], reply.length);
+  while (unread.isWaiting) {
+    writes.at(-1)![1]();
+    unread.sendMore();
+  }
+  expect(writes.at(-1)![0].buffer.byteLength).toBe(unread.byteLength);
+  expect(Buffer.concat(writes.map(([chunk]) => chunk)).equals(reply)).toBe(true);
 });

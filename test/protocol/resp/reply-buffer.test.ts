@@ -112,6 +112,20 @@ describe('the memory of replies', () => {
     expect(pool.idle).toBe(1);
   });
 
+  it('returns to the pool block by block, as the socket writes it', () => {
+    const pool = new BlockPool();
+    const writer = new ReplyWriter(pool);
+    writer.raw(Buffer.alloc(BLOCK_BYTES));
+    writer.copy(Buffer.alloc(2.5 * BLOCK_BYTES));
+    writer.takeSegments();
+    const idleAfter = (unwrittenBytes: number): number => {
+      writer.recycleWritten(unwrittenBytes);
+      return pool.idle;
+    };
+    const unwritten = [9 * BLOCK_BYTES, 1.5 * BLOCK_BYTES + 1, 1.5 * BLOCK_BYTES, 1.5 * BLOCK_BYTES, 1, 0];
+    expect(unwritten.map(idleAfter)).toEqual([0, 0, 1, 1, 2, 3]);
+  });
+
   it('is never overwritten before it is recycled, whatever the other writers of the pool do', SLOW, async () => {
     const step = fc.oneof(
       { weight: 5, arbitrary: fc.record({ writer: fc.nat(2), write: fc.integer({ min: 0, max: 17_000 }) }) },
