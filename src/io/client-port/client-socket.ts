@@ -178,6 +178,7 @@ export class ClientSocketPump implements Sender, Reader {
     socket.destroy();
     if (this.#state !== 'open') return;
     this.#state = 'orphaned';
+    this.#unread.discard();
     for (let chunk = socket.read(); chunk !== null; chunk = socket.read()) this.#decoder.push(chunk);
     this.session.connection.endInput();
   }
@@ -190,6 +191,9 @@ export class ClientSocketPump implements Sender, Reader {
     clearTimeout(this.#readerTimer);
     this.#limiter.reset();
     this.#decoder.release();
+    // The replies no longer count, and this object lives until the client's last command has finished.
+    this.#unread.discard();
+    this.session.output.discard();
     this.#countMemory();
     this.#memory.requestMemory.leave(this);
     this.#memory.replyMemory.readers.delete(this);

@@ -75,6 +75,12 @@ export class UnreadReplies {
     this.sendMore();
   }
 
+  /** Frees the chunks that wait. Call this once the socket is destroyed. */
+  discard(): void {
+    while (!this.#waiting.isEmpty) this.#waiting.drop();
+    this.#waitingBytes = 0;
+  }
+
   /** Writes the next chunks if the socket has drained. */
   sendMore(): void {
     if (!this.isWaiting || this.#socket.writableLength > 0) return;

@@ -1,4 +1,6 @@
 import { once } from 'node:events';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { DetachedValue } from '../../../src/storage/operations/detached-value.ts';
 import { READ_NOTHING } from '../../../src/storage/operations/outcome.ts';
@@ -176,4 +178,25 @@ it('the memory of a large reply is free as soon as the client has read it', SLOW
   while (pool.idle > 0) pool.acquire();
   client.resume();
   await vi.waitUntil(() => pool.idle > 0, { timeout: DEADLINE_MS });
+});
+
+it.for(['node', 'client'])('the replies of a connection that the %s has closed are freed', SLOW, async closer => {
+  setFlagsFromString('--expose-gc');
+  const collectGarbage = runInNewContext('gc') as () => void;
+  const { client, test, pump, socket } = await connected();
+  const replies = ['GET written', 'GET queued'].map(line => {
+    const reply = new WeakRef(new ArrayBuffer(32 * MIB));
+    test.execute(line);
+    test.session.output.raw(Buffer.from(reply.deref()!));
+    if (line === 'GET written') pump.flush();
+    return reply;
+  });
+  if (closer === 'node') pump.destroy();
+  else client.resetAndDestroy();
+  const areFreed = (): boolean => {
+    collectGarbage();
+    return replies.every(reply => reply.deref() === undefined);
+  };
+  await vi.waitUntil(() => socket.closed && areFreed(), { timeout: DEADLINE_MS });
+  expect(pump.backlogBytes).toBe(0);
 });
