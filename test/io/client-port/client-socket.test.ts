@@ -1,7 +1,6 @@
 import { once } from 'node:events';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { collectGarbage } from '../../../src/io/process/collect-garbage.ts';
 import { DetachedValue } from '../../../src/storage/operations/detached-value.ts';
 import { READ_NOTHING } from '../../../src/storage/operations/outcome.ts';
 import { NEVER } from '../../../src/storage/records/record.ts';
@@ -181,8 +180,6 @@ it('the memory of a large reply is free as soon as the client has read it', SLOW
 });
 
 it.for(['node', 'client'])('the replies of a connection that the %s has closed are freed', SLOW, async closer => {
-  setFlagsFromString('--expose-gc');
-  const collectGarbage = runInNewContext('gc') as () => void;
   const { client, test, pump, socket } = await connected();
   const replies = ['GET written', 'GET queued'].map(line => {
     const reply = new WeakRef(new ArrayBuffer(32 * MIB));
@@ -194,7 +191,7 @@ it.for(['node', 'client'])('the replies of a connection that the %s has closed a
   if (closer === 'node') pump.destroy();
   else client.resetAndDestroy();
   const areFreed = (): boolean => {
-    collectGarbage();
+    collectGarbage('regular');
     return replies.every(reply => reply.deref() === undefined);
   };
   await vi.waitUntil(() => socket.closed && areFreed(), { timeout: DEADLINE_MS });
