@@ -203,7 +203,7 @@ export class ClientSocketPump implements Sender, Reader {
   #countMemory(): void {
     const { account } = this.session;
     if (this.#isReleased) account.count(0, 0);
-    else account.count(this.#decoder.heldBytes, this.unreadBytes + account.replyBytes);
+    else account.count(this.#decoder.heldBytes, this.#heldReplyBytes);
   }
 
   #mayRead(): boolean {
@@ -215,7 +215,11 @@ export class ClientSocketPump implements Sender, Reader {
   }
 
   get backlogBytes(): number {
-    return this.unreadBytes + this.session.account.replyBytes + this.session.account.unsentBytes;
+    return this.#heldReplyBytes + this.session.account.unsentBytes;
+  }
+
+  get #heldReplyBytes(): number {
+    return (this.#state === 'orphaned' ? 0 : this.#unread.heldBytes) + this.session.account.replyBytes;
   }
 
   /** The limit on commands that are read although they cannot run yet. */

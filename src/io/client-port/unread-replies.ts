@@ -25,17 +25,29 @@ export class UnreadReplies {
   readonly #waiting = new Fifo<Buffer>();
   #waitingBytes = 0;
   #addedBytes = 0;
+  /** The length of the last replies, until the socket reports a write. */
+  #unconfirmedBytes = 0;
 
   /** @param onWritten called when `sendMore` can make progress, or reply buffers may be reused. */
   constructor(socket: Socket, onWritten: () => void) {
     this.#socket = socket;
     this.#writer = new EagerWriter(socket);
-    this.#onWritten = onWritten;
-    this.#afterEachWrite = socket instanceof TLSSocket ? onWritten : undefined;
+    this.#onWritten = () => {
+      this.#unconfirmedBytes = 0;
+      onWritten();
+    };
+    this.#afterEachWrite = socket instanceof TLSSocket ? this.#onWritten : undefined;
   }
 
   get byteLength(): number {
     return this.#waitingBytes + this.#socket.writableLength;
+  }
+
+  /** `byteLength`, and what the kernel has just taken of the last replies: that is freed only when the socket reports it. */
+  get heldBytes(): number {
+    const { byteLength } = this;
+    if (byteLength === 0) return 0;
+    return Math.max(byteLength, Math.min(this.#unconfirmedBytes, byteLength + KERNEL_BUFFER_BYTES));
   }
 
   /** The bytes that the client has read since it connected. */
@@ -56,6 +68,7 @@ export class UnreadReplies {
   /** @param bytes the length of all segments. */
   send(segments: readonly Buffer[], bytes: number): void {
     this.#addedBytes += bytes;
+    this.#unconfirmedBytes = bytes;
     if (bytes <= MAX_WRITE_BYTES && !this.isWaiting) {
       this.#writer.write(segments, this.#afterEachWrite);
       return;

@@ -24,3 +24,13 @@ it('the last part of a reply does not retain the parts that are written', () => 
   expect(writes.at(-1)![0].buffer.byteLength).toBe(unread.byteLength);
   expect(Buffer.concat(writes.map(([chunk]) => chunk)).equals(reply)).toBe(true);
 });
+
+it('what the kernel has taken at once counts as held until the socket reports it', async () => {
+  const socket = new Writable({ write: (_chunk, _encoding, done) => done() });
+  const { promise: reported, resolve } = Promise.withResolvers<void>();
+  const unread = new UnreadReplies(socket as Socket, resolve);
+  unread.send([Buffer.alloc(2 << 20)], 2 << 20);
+  expect([unread.byteLength, unread.heldBytes]).toEqual([1 << 20, 2 << 20]);
+  await reported;
+  expect(unread.heldBytes).toBe(1 << 20);
+});
