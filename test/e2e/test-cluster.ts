@@ -167,6 +167,8 @@ export class TestCluster {
       ...(this.tls && { tls: this.tls }),
       maxRetriesPerRequest: 0,
       retryStrategy: () => 50,
+      // Like Redis, a node refuses this part of the handshake, which would count in `INFO errorstats`.
+      maintNotifications: 'disabled',
     });
     client.on('error', () => {});
     this.#clients.push(client);

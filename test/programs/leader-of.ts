@@ -1,13 +1,11 @@
-import { Redis } from 'ioredis';
+import { run } from '../cli/server-process.ts';
 import type { TestCluster, TestNode } from '../e2e/test-cluster.ts';
 import type { Addresses } from './application.ts';
 
 /** The name of the node that leads the strong keyspace. */
 export async function leaderOf(port: number): Promise<string> {
-  const client = new Redis(port);
-  const [group] = (await client.call('COTERIE', 'GROUPS')) as string[][];
-  client.disconnect();
-  return group![group!.indexOf('leader') + 1]!;
+  const [[group]] = (await run(port, 'COTERIE GROUPS')) as [[string[]]];
+  return group[group.indexOf('leader') + 1]!;
 }
 
 /** Sentinel clients use the leader. */
