@@ -1,6 +1,7 @@
 import { join } from 'node:path';
-import { Redis } from 'ioredis';
+import type { Redis } from 'ioredis';
 import { expect, onTestFinished } from 'vitest';
+import { run } from '../cli/server-process.ts';
 import { TestCluster, type TestNode } from '../e2e/test-cluster.ts';
 import { leaderOf } from '../programs/leader-of.ts';
 import { freePorts } from '../support/free-ports.ts';
@@ -14,12 +15,15 @@ const CONCURRENCY = 4;
 export class ProxiedCluster {
   /** The port of HAProxy on 127.0.0.1. */
   readonly port: number;
+  /** Another port of HAProxy, all of whose connections go to the leader until it dies, and then to one follower. */
+  readonly leaderPort: number;
   /** A client of a node that is not killed. */
   readonly client: Redis;
   readonly #cluster: TestCluster;
   readonly #leader: TestNode;
 
-  private constructor(cluster: TestCluster, leader: TestNode, port: number) {
+  private constructor(cluster: TestCluster, leader: TestNode, port: number, leaderPort: number) {
+    this.leaderPort = leaderPort;
     this.#cluster = cluster;
     this.#leader = leader;
     this.port = port;
@@ -27,7 +31,7 @@ export class ProxiedCluster {
   }
 
   static async start(): Promise<ProxiedCluster> {
-    const [port, statusPort, ...httpPorts] = await freePorts(5);
+    const [port, leaderPort, statusPort, ...httpPorts] = await freePorts(6);
     const httpPortOf = (name: string): number => httpPorts[Number(name.slice(1)) - 1]!;
     const data = directoryWith();
     const flagsOf = (name: string) => ['--data-dir', join(data, name), '--http-port', `${httpPortOf(name)}`];
@@ -38,23 +42,30 @@ export class ProxiedCluster {
     // The leader comes first, so that even an application with one connection uses it.
     const nodes = cluster.nodes.toSorted((a, b) => Number(b.name === leader) - Number(a.name === leader));
     const servers = nodes.map(node => `server ${node.name} 127.0.0.1:${node.port} check port ${httpPortOf(node.name)}`);
-    const directory = directoryWith(() => ({ 'haproxy.cfg': haproxyConfig(port!, statusPort!, servers) }));
+    const directory = directoryWith(() => ({ 'haproxy.cfg': haproxyConfig(port!, leaderPort!, statusPort!, servers) }));
     await startService(['haproxy', '-f', join(directory, 'haproxy.cfg')], {
       isReady: async () => (await request(`http://127.0.0.1:${statusPort}/`)).ok,
     });
-    return new ProxiedCluster(cluster, nodes[0]!, port!);
+    return new ProxiedCluster(cluster, nodes[0]!, port!, leaderPort!);
   }
 
   /**
    * Runs the tasks numbered from 0, and kills the leader when half of them have started. The others continue through the
-   * election. @returns their results.
+   * election.
+   *
+   * @param aroundKill can postpone the kill, while the other tasks continue.
+   * @returns their results.
    */
-  async whileLeaderDies<T>(count: number, task: (index: number) => Promise<T>): Promise<T[]> {
+  async whileLeaderDies<T>(
+    count: number,
+    task: (index: number) => Promise<T>,
+    aroundKill = (kill: () => Promise<void>) => kill(),
+  ): Promise<T[]> {
     const results: T[] = [];
     let next = 0;
     const work = async (): Promise<void> => {
       for (let index = next++; index < count; index = next++) {
-        if (index === count >> 1) await this.#killLeader();
+        if (index === count >> 1) await aroundKill(() => this.#killLeader());
         results[index] = await task(index);
       }
     };
@@ -85,17 +96,12 @@ export class ProxiedCluster {
 
   /** One section of the `INFO` of all running nodes. */
   async #info(section: string): Promise<string> {
-    const texts = this.#cluster.nodes
-      .filter(({ isRunning }) => isRunning)
-      .map(async ({ port }) => {
-        const client = new Redis(port, '127.0.0.1');
-        return client.info(section).finally(() => client.disconnect());
-      });
-    return (await Promise.all(texts)).join('');
+    const running = this.#cluster.nodes.filter(({ isRunning }) => isRunning);
+    return (await Promise.all(running.map(({ port }) => run(port, `INFO ${section}`)))).join('');
   }
 }
 
-function haproxyConfig(port: number, statusPort: number, servers: readonly string[]): string {
+function haproxyConfig(port: number, leaderPort: number, statusPort: number, servers: readonly string[]): string {
   return `
 defaults
   timeout connect 1s
@@ -103,6 +109,8 @@ defaults
   timeout server 1h
   retries 3
   option redispatch 1
+  option httpchk GET /readyz
+  default-server inter 1s fall 2 rise 1 on-marked-down shutdown-sessions
 
 # Otherwise it opens a socket to the machine's name server. Nothing is resolved.
 resolvers default
@@ -111,14 +119,17 @@ resolvers default
 listen coterie
   bind 127.0.0.1:${port}
   balance roundrobin
-  option httpchk GET /readyz
-  default-server inter 1s fall 2 rise 1 on-marked-down shutdown-sessions
+  ${servers.join('\n  ')}
+
+listen leader
+  bind 127.0.0.1:${leaderPort}
+  balance first
   ${servers.join('\n  ')}
 
 frontend status
   bind 127.0.0.1:${statusPort}
   mode http
   monitor-uri /
-  monitor fail if { nbsrv(coterie) lt 3 }
+  monitor fail if { nbsrv(coterie) lt 3 } || { nbsrv(leader) lt 3 }
 `;
 }
