@@ -1,6 +1,7 @@
 import { createCommandTable } from '../../src/commands/all-commands.ts';
 import { keyspaceOf } from '../../src/commands/connection/keyspace-of-connection.ts';
 import type { CommandContext, KeyspaceAccess } from '../../src/commands/core/context.ts';
+import { queueCommand, rejectCommand } from '../../src/commands/transactions/multi-exec.ts';
 import { SessionSubscriptions } from '../../src/node/connection/session-subscriptions.ts';
 import { ReplyWriter } from '../../src/protocol/resp/reply-writer.ts';
 import { FakeConnection } from './fake-connection.ts';
@@ -97,9 +98,12 @@ export class FakeSession implements CommandContext {
   }
 
   #dispatch(): void {
-    const command = TABLE.resolve(this);
-    if (command?.isOnFields) this.keys.call(this.args);
-    else command?.run(this);
+    const command = TABLE.lookupCall(this.args);
+    const error = TABLE.errorOf(command, this);
+    if (error !== undefined) return rejectCommand(this, command, error);
+    if (this.connection.transaction !== undefined && queueCommand(this, command!)) return;
+    if (command!.isOnFields) this.keys.call(this.args);
+    else command!.run(this);
   }
 
   /** Completes deferred replies and returns all replies since the last call. */

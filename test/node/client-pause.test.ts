@@ -52,6 +52,13 @@ describe('CLIENT PAUSE', () => {
     expect(stored()).toBe(0);
   });
 
+  it('lets an invalid command get its error, as Redis does', () => {
+    const { admin, other } = twoClients();
+    admin.execute('CLIENT PAUSE 1000');
+    expect([other.execute('GET'), other.execute('GET k')]).toEqual([true, false]);
+    expect(other.output()).toMatch(/^-ERR wrong number of arguments/);
+  });
+
   it('is not cut short by a later one', () => {
     const { nodes, admin, other } = twoClients();
     admin.execute('CLIENT PAUSE 1000 WRITE');

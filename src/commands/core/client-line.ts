@@ -3,11 +3,13 @@ import type { SubscriptionKind } from '../ports/subscriptions.ts';
 
 /**
  * One line of `CLIENT LIST`: the fields of Redis 7.2 in order (networking.c, `catClientInfoString`). Fields that do not
- * apply here have their idle values.
+ * apply here have their idle values. `wait` is absent unless a command waits, and so from `CLIENT INFO`, in which some
+ * client libraries reject unknown fields.
  */
 export function clientLine(connection: Connection, nowMs: number): string {
   const { id, address, localAddress, name, db, queuedBytes, lastCommand, protocol, libName, libVersion } = connection;
-  const { openedMs, lastHeardMs, subscriptions, transaction } = connection;
+  const { openedMs, lastHeardMs, subscriptions, transaction, waitReason } = connection;
+  const wait = waitReason === undefined ? '' : ` wait=${waitReason}`;
   const seconds = (sinceMs: number) => Math.max(0, Math.floor((nowMs - sinceMs) / 1000));
   const count = (kind: SubscriptionKind) => subscriptions?.count(kind) ?? 0;
   return [
@@ -15,7 +17,7 @@ export function clientLine(connection: Connection, nowMs: number): string {
     `age=${seconds(openedMs)} idle=${seconds(lastHeardMs)} flags=${flagsOf(connection)} db=${db}`,
     `sub=${count('channel')} psub=${count('pattern')} ssub=${count('shard')} multi=${transaction?.commands.length ?? -1}`,
     `qbuf=${queuedBytes} qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=${queuedBytes}`,
-    `events=r cmd=${lastCommand} user=${connection.user.name} redir=${connection.tracking?.redirect ?? -1} resp=${protocol} lib-name=${beforeNul(libName)} lib-ver=${beforeNul(libVersion)}\n`,
+    `events=r cmd=${lastCommand} user=${connection.user.name} redir=${connection.tracking?.redirect ?? -1} resp=${protocol} lib-name=${beforeNul(libName)} lib-ver=${beforeNul(libVersion)}${wait}\n`,
   ].join(' ');
 }
 

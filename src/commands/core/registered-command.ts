@@ -73,6 +73,7 @@ export class RegisteredCommand implements CommandSpec {
   /** Whether the command resets the idle time of its keys. A script leaves that to the commands that it calls. */
   readonly touchesKeys: boolean;
   readonly isPublication: boolean;
+  readonly isExec: boolean;
   readonly isAdmin: boolean;
   /** Whether operators use the command to inspect or repair a node. */
   readonly isOperational: boolean;
@@ -129,6 +130,7 @@ export class RegisteredCommand implements CommandSpec {
       this.hasKeys && keys.first === 1 && keys.last === 1 && !isElsewhere && definition.keyPatternIndex === undefined;
     this.touchesKeys = this.hasKeys && !this.isOnScripts && !INSPECTS.test(this.fullName);
     this.isPublication = scope === 'channels';
+    this.isExec = this.fullName === 'exec';
     this.isAdmin = this.has('admin');
     this.isOperational = this.isAdmin || container === 'coterie';
     this.allowsUnauthenticated = flags.includes('no_auth');

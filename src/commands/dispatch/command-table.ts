@@ -7,7 +7,7 @@ import type { Command } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { RegisteredCommand } from '../core/registered-command.ts';
 import type { Server } from '../ports/server.ts';
-import { isOnSentinelPort, isRefusable, refusalError } from '../sentinel/admission.ts';
+import { isOnSentinelPort, isRefusable } from '../sentinel/admission.ts';
 import { CommandNames } from '../syntax/command-names.ts';
 import type { CommandCatalog } from '../syntax/description.ts';
 import {
@@ -21,7 +21,6 @@ import {
   unknownSubcommand,
   wrongArity,
 } from '../syntax/errors.ts';
-import { queueCommand, refuseExec } from '../transactions/multi-exec.ts';
 
 /** All commands, and the checks that precede each of them. */
 export class CommandTable implements CommandCatalog {
@@ -62,40 +61,17 @@ export class CommandTable implements CommandCatalog {
   }
 
   /**
-   * Returns the command to run. Otherwise it writes an error, or queues the command in a transaction. Checks in Redis's
-   * order (server.c, `processCommand`): existence, arity, authentication, permissions, loading, cluster state. Then
-   * checks the key length, which Redis does not limit.
+   * The latin1 error that rejects a call, or undefined. Checks in Redis's order (server.c, `processCommand`), and then
+   * the keys, which Redis does not limit.
    *
-   * @param isRenamed whether `rename-command` has taken this name away.
+   * @param command the result of `lookupCall`.
+   * @param isServing whether a command on keys has just passed, which saves the checks of the node's state.
    */
-  resolve(context: CommandContext<Server>, isRenamed = false): RegisteredCommand | undefined {
-    const { args, connection } = context;
-    const { transaction } = connection;
-    const command = isRenamed ? undefined : this.lookupCall(args);
-    const error = isRenamed ? unknownCommand(args) : this.#errorOf(command, context);
-    if (error !== undefined) {
-      if (command?.fullName === 'exec') refuseExec(context, error);
-      else {
-        if (transaction !== undefined) transaction.isAborted = true;
-        context.reply.errorBytes(error);
-      }
-      return undefined;
-    }
-    return transaction !== undefined && queueCommand(context, command!) ? undefined : command;
-  }
-
-  /** The command, if it passes those checks of `resolve` that depend on its arguments. */
-  lookupValid(args: readonly Buffer[], context: CommandContext<Server>): RegisteredCommand | undefined {
-    const command = this.lookupCall(args);
-    if (!command?.acceptsArgumentCount(args.length) || errorInKeys(command, args) !== undefined) return undefined;
-    if (context.server.clusterView.mayRedirect && redirectionOf(context, command, args) !== undefined) return undefined;
-    const { user, db } = context.connection;
-    const { permissions } = user.rules;
-    return permissions.isUnrestricted || permissions.denialOf(command, args, db) === undefined ? command : undefined;
-  }
-
-  /** Returns the latin1 error that rejects the command, or undefined. A cut-off node also closes the connection. */
-  #errorOf(command: RegisteredCommand | undefined, context: CommandContext<Server>): string | undefined {
+  errorOf(
+    command: RegisteredCommand | undefined,
+    context: CommandContext<Server>,
+    isServing = false,
+  ): string | undefined {
     const { args, connection, server } = context;
     if (connection.isSentinel && !isOnSentinelPort(this.lookup(args[0]!))) return unknownCommand(args);
     if (command === undefined) return this.#names.find(args[0]!) ? unknownSubcommand(args) : unknownCommand(args);
@@ -105,19 +81,28 @@ export class CommandTable implements CommandCatalog {
     if (denied !== undefined) return denied;
     const isSubscriber = connection.subscriptions?.isSubscribed === true && connection.protocol === 2;
     if (isSubscriber && !command.allowsSubscriber) return notForSubscribers(command.fullName);
-    if (server.isLoading() && !command.has('loading') && connection.isLoader !== true) return LOADING;
+    if (!isServing && server.isLoading() && !command.has('loading') && connection.isLoader !== true) return LOADING;
     const redirection = server.clusterView.mayRedirect ? redirectionOf(context, command, args) : undefined;
     if (redirection !== undefined) return redirection;
-    const refusal = connection.isSentinel ? server.sentinel.abstention : server.sentinel.refusal;
-    if (refusal !== undefined && isRefusable(command)) {
-      connection.closeAfterReply();
-      return refusalError(refusal);
-    }
-    if (command.needsCluster && server.membership.cluster === undefined) return notBootstrapped(server.membership);
+    const refusal = isServing ? undefined : refusalOf(command, context);
+    if (refusal !== undefined) return refusal;
     const { deadlineMs } = connection.selected;
     if (deadlineMs !== undefined && command.isWrite && server.wallMs() > deadlineMs) return PAST_DEADLINE.error;
     return errorInKeys(command, args);
   }
+}
+
+/** The error of a node that is cut off, which also closes the connection, or of one that has no cluster yet. */
+function refusalOf(command: RegisteredCommand, { connection, server }: CommandContext<Server>): string | undefined {
+  const reason = connection.isSentinel ? server.sentinel.abstention : server.sentinel.refusal;
+  if (reason !== undefined && isRefusable(command)) {
+    connection.closeAfterReply();
+    // `LOADING` is the one error code that all client libraries treat like a failed connection.
+    return `LOADING ${reason}`;
+  }
+  return command.needsCluster && server.membership.cluster === undefined
+    ? notBootstrapped(server.membership)
+    : undefined;
 }
 
 export function errorInKeys(command: RegisteredCommand, args: readonly Buffer[]): string | undefined {

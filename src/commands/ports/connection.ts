@@ -2,6 +2,12 @@ import type { ReplicaCount } from '../../lib/replica-count.ts';
 import type { Login, User } from '../permissions/users.ts';
 import type { Origin, Subscriptions } from './subscriptions.ts';
 
+/**
+ * What a command waits for: earlier replies to be sent, earlier commands to end, the end of `CLIENT PAUSE`, a search
+ * index, its keyspace, eviction, or published messages to be sent.
+ */
+export type WaitReason = 'replies' | 'order' | 'pause' | 'index' | 'keyspace' | 'eviction' | 'pubsub';
+
 /** The state of a connection, which outlives its commands. */
 export interface Connection {
   readonly id: number;
@@ -46,6 +52,8 @@ export interface Connection {
    * the command has already finished. `timeoutMs` is Infinity without a timeout.
    */
   readonly blocked: { readonly timeoutMs: number; unblock(error?: string): boolean } | undefined;
+  /** Why the client's next command has not started. */
+  readonly waitReason?: WaitReason | undefined;
   /** The name of the last command, for `CLIENT LIST`. */
   readonly lastCommand: string;
   /** When the client last sent something, in monotonic milliseconds. */

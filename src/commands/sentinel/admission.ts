@@ -31,8 +31,3 @@ export function isRefusable(command: RegisteredCommand): boolean {
   if (command.isOperational) return false;
   return command.needsCluster || command.changesSubscriptions || ALSO_REFUSED.has(command.fullName);
 }
-
-/** `LOADING` is the one error code that all client libraries treat like a failed connection. */
-export function refusalError(reason: string): string {
-  return `LOADING ${reason}`;
-}

@@ -141,8 +141,11 @@ const UNWATCH: PlainCommand = {
 
 export const TRANSACTION_COMMANDS: readonly Command[] = [MULTI, EXEC, DISCARD, WATCH, UNWATCH];
 
-/** Rejects EXEC itself. As in Redis, this discards the transaction. */
-export function refuseExec(context: CommandContext, error: string): void {
+/** Rejects a command, which aborts the transaction that it is in. As in Redis, rejecting `EXEC` also ends that. */
+export function rejectCommand(context: CommandContext, command: RegisteredCommand | undefined, error: string): void {
+  const { transaction } = context.connection;
+  if (transaction !== undefined) transaction.isAborted = true;
+  if (!command?.isExec) return context.reply.errorBytes(error);
   context.connection.transaction = undefined;
   context.unwatch();
   context.reply.errorBytes(`EXECABORT Transaction discarded because of: ${error.slice(error.indexOf(' ') + 1)}`);

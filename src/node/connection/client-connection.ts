@@ -1,5 +1,5 @@
 import type { Login, User } from '../../commands/permissions/users.ts';
-import type { Connection, TrackingState } from '../../commands/ports/connection.ts';
+import type { Connection, TrackingState, WaitReason } from '../../commands/ports/connection.ts';
 import type { QueuedTransaction } from '../../commands/transactions/multi-exec.ts';
 import type { BlockedRequest } from '../../engine-host/strong-request.ts';
 import type { KeyspaceDirectory } from './observed-versions.ts';
@@ -52,6 +52,7 @@ export class ClientConnection implements Connection {
   transaction: QueuedTransaction | undefined;
   subscriptions: SessionSubscriptions | undefined;
   blocked: BlockedRequest | undefined;
+  waitReason: WaitReason | undefined;
   tracking: TrackingState | undefined;
   isMonitor = false;
   isLoader = false;

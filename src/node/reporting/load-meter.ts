@@ -138,8 +138,8 @@ export class LoadMeter {
 }
 
 /** `PING`, `SAVE` and `KEYS` say nothing about how fast a keyspace reads and writes keys. */
-function isOnKeys({ runsInStateMachine, fullName }: RegisteredCommand): boolean {
-  return runsInStateMachine || fullName === 'exec';
+function isOnKeys({ runsInStateMachine, isExec }: RegisteredCommand): boolean {
+  return runsInStateMachine || isExec;
 }
 
 function noCounts(): number[] {

@@ -32,7 +32,7 @@ export class ClientPause {
   /** @param transaction what EXEC would run. */
   holds(command: RegisteredCommand, transaction: Transaction | undefined): boolean {
     if (this.#paused === 'all') return true;
-    if (command.fullName === 'exec') return transaction?.isRead === false;
+    if (command.isExec) return transaction?.isRead === false;
     return command.isWrite || command.isPublication;
   }
 }

@@ -31,10 +31,8 @@ export class CommandRecorder implements ReplyTimer {
     return this.#session.context.args;
   }
 
-  rejected(args: readonly Buffer[]): void {
-    const { table, latencies } = this.environment;
-    const command = table.lookupCall(args);
-    if (command !== undefined) latencies.of(this.#session.connection.db, command).rejectedCalls++;
+  rejected(command: RegisteredCommand): void {
+    this.environment.latencies.of(this.#session.connection.db, command).rejectedCalls++;
   }
 
   started(command: RegisteredCommand, args: readonly Buffer[]): void {
@@ -46,7 +44,7 @@ export class CommandRecorder implements ReplyTimer {
     accessTimes.record(command, args, noTouch);
     if (transaction === undefined && !monitors.isOn && connection.tracking === undefined) return;
     // The replicas of a strong keyspace execute a transaction's commands together, at its EXEC.
-    const { commands, resolved } = command.fullName === 'exec' && transaction?.isAborted === false ? transaction : NONE;
+    const { commands, resolved } = command.isExec && transaction?.isAborted === false ? transaction : NONE;
     if (monitors.isOn && !this.#session.context.isInExec) {
       for (const [i, call] of commands.entries()) monitors.show(connection.db, connection.address, resolved[i]!, call);
       monitors.show(connection.db, connection.address, command, args);

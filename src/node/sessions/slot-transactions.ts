@@ -93,7 +93,7 @@ export class SlotTransactions {
     const { connection, keys } = this.#parts;
     const { strong, origin } = connection.selected;
     if (strong === undefined || origin === undefined || origin.writes === this.#countedWrites) return false;
-    if (!command.isOnScripts && command.fullName !== 'exec') return false;
+    if (!command.isOnScripts && !command.isExec) return false;
     if (!keys.hasInFlight) keys.runSteps([0], true, (_, end) => this.#takeCensus(NO_CHANNELS, end));
     return keys.hasInFlight;
   }
