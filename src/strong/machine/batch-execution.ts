@@ -1,24 +1,21 @@
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import { DEL_IF_FAILED } from '../../commands/coterie/del-if-failed.ts';
 import { commandsOf, isOnScripts } from '../../commands/execution/command-lookup.ts';
 import type { NodeHost } from '../../engine-host/engine-host.ts';
 import { isRun, isTransaction, type Request } from '../../engine-host/strong-request.ts';
 import { assert } from '../../lib/assert.ts';
 import { isSizeLimitError } from '../../lib/size-limit-error.ts';
 import type { Steps } from '../../lib/steps.ts';
-import { SINCE } from '../../protocol/redis/log-version.ts';
 import { errorReply } from '../../protocol/resp/encoded-reply.ts';
-import { markPartial } from '../../protocol/resp/partial-errors.ts';
 import { OUT_OF_MEMORY, PAST_DEADLINE } from '../../storage/operations/outcome.ts';
-import { DiskQuotaError } from '../../types/dataset/disk-quota.ts';
 import type { SharedState } from '../../types/dataset/shared-state.ts';
 import { BatchPrefetcher } from './batch-prefetcher.ts';
-import { type BatchMode, type CommandRunner, isQuery, mayGrow } from './command-runner.ts';
+import { type BatchMode, type CommandRunner, mayGrow } from './command-runner.ts';
 import { EntryBudget } from './entry-budget.ts';
 import { joinReplies } from './requests/join-replies.ts';
 import { ReplyEnds } from './requests/run-reply.ts';
 import { isScriptRun, scriptOf } from './requests/script-run.ts';
 import { NOT_SERVED } from './shards/shard-state.ts';
+import { TransactionProgress } from './transaction-progress.ts';
 
 /** Undefined for an internal command. */
 type Command = RegisteredCommand | undefined;
@@ -26,12 +23,15 @@ type Command = RegisteredCommand | undefined;
 /** Reads of more keys or elements go through the log, where they can be time-sliced. */
 export const MAX_LOCAL_READ = 10_000;
 
-const SKIPPED_FOR_MEMORY = 'OOM skipped, because an earlier command of the transaction needed too much working memory';
-const SKIPPED_FOR_DISK = 'MISCONF skipped, because an earlier command of the transaction needed too much disk space';
-
 const NO_COMMAND: readonly Buffer[] = [];
 
-/** Runs the requests of one batch at a time on a replica, until the batch has spent its `EntryBudget`. */
+/**
+ * Runs the requests of one batch at a time on a replica, until the batch has spent its `EntryBudget`.
+ *
+ *     batch     begin · each request · publish the events of change feeds · end
+ *     request   admit · each command · charge
+ *     command   publish the events that it could read · prefetch · call · charge · free what it has replaced
+ */
 export class BatchExecution {
   /** The command that is running, or has thrown. Empty if there is none. */
   currentCommand = NO_COMMAND;
@@ -51,13 +51,8 @@ export class BatchExecution {
 
   /** @returns the steps that join the replies. Other batches may run between them. */
   *run(requests: readonly Request[], mode: BatchMode): Steps<Steps<readonly Buffer[]>> {
-    const { reply, execution, executor, slots, feeds } = this.#runner;
-    assert(this.currentCommand === NO_COMMAND, 'Cannot run a batch: a command of the last one has not ended');
-    assert(reply.byteLength === 0, 'Cannot run a batch: the last one has left replies, which other clients would get');
-    const isAlone = requests.length === 1 && !isRun(requests[0]!);
-    const prefetcher = isAlone ? undefined : new BatchPrefetcher(requests);
-    this.#runner.beginBatch(mode);
-    this.#budget.beginBatch(requests, isAlone);
+    const { reply, feeds } = this.#runner;
+    const prefetcher = this.#beginBatch(requests, mode);
     const ends = mode.isReplying ? new ReplyEnds(reply) : undefined;
     // Indexes, because V8 allocates an iterator for each `for…of` in a generator.
     for (let r = 0; r < requests.length; r++) {
@@ -73,11 +68,31 @@ export class BatchExecution {
       }
       ends?.endRequest(refusal);
     }
-    assert(!executor.isRunning && !execution.isPaused, 'Cannot end a batch: a command or script is unfinished');
     if (feeds.recorder.pendingBytes > 0) yield* this.#runner.publishEvents();
+    this.#endBatch();
+    return joinReplies(reply, ends?.offsets ?? []);
+  }
+
+  /** @returns undefined if there is only one command or transaction. */
+  #beginBatch(requests: readonly Request[], mode: BatchMode): BatchPrefetcher | undefined {
+    const runner = this.#runner;
+    assert(this.currentCommand === NO_COMMAND, 'Cannot run a batch: a command of the last one has not ended');
+    assert(
+      runner.reply.byteLength === 0,
+      'Cannot run a batch: the last one has left replies, which other clients would get',
+    );
+    const isAlone = requests.length === 1 && !isRun(requests[0]!);
+    runner.beginBatch(mode);
+    this.#budget.beginBatch(requests, isAlone);
+    return isAlone ? undefined : new BatchPrefetcher(requests);
+  }
+
+  #endBatch(): void {
+    const { executor, execution, slots, feeds } = this.#runner;
+    assert(!executor.isRunning && !execution.isPaused, 'Cannot end a batch: a command or script is unfinished');
+    assert(feeds.recorder.pendingBytes === 0, 'Cannot end a batch: clients would see changes without their events');
     executor.keys.endRequest();
     slots.endBatch();
-    return joinReplies(reply, ends?.offsets ?? []);
   }
 
   /** Gives up a batch that has thrown or yielded. Its changes so far remain. */
@@ -152,57 +167,38 @@ export class BatchExecution {
   }
 
   *#runTransaction(request: Request, position: number, prefetcher: BatchPrefetcher | undefined): Steps<void> {
-    const { reply, mode, execution, executor, feeds } = this.#runner;
-    const { commands, watched } = request;
+    const { reply, feeds } = this.#runner;
+    const { commands } = request;
     const resolved = commandsOf(request);
     if (feeds.recorder.pendingBytes > 0) yield* this.#runner.publishEvents();
-    // Whether the transaction began with memory full, and has not written yet.
-    let isUndecided = this.#runner.checkMemory(request);
-    for (let c = 0; c < commands.length; c++) this.#budget.chargeRead(request, resolved[c], commands[c]!);
-    if (request.isRead && !mode.isReplying && !isOnScripts(request)) return;
-    const [requestStart, changes] = [reply.byteLength, this.#shared.version];
-    this.#runner.beginRequest(request, request.isRead, position, 0);
-    if (isUndecided && mayGrow(request)) return reply.error(OUT_OF_MEMORY.error);
-    if (watched!.some(({ dbIndex = 0, key, version }) => this.#runner.databases.at(dbIndex).versionOf(key) !== version))
-      return reply.nullArray();
-    // Redis would have run a refused command. Later writes may rely on it, as a DEL does on the LRANGE before it.
-    let skipError: string | undefined;
-    let hasChangedLibraries = false;
+    const progress = this.#beginTransaction(request, resolved, position);
+    if (progress === undefined) return;
     reply.array(commands.length);
     for (let c = 0; c < commands.length; c++) {
-      const command = resolved[c];
       const replyStart = reply.byteLength;
-      const { lastRefusal } = executor;
+      const skipError = progress.beginCommand(resolved[c]);
       prefetcher?.advance(this.#runner.databases, request);
       if (feeds.recorder.hasCleared) yield* this.#runner.runSteps(feeds.copyBackFor(commands[c]!));
-      const isSkipped = skipError !== undefined && command?.isWrite && command.definition !== DEL_IF_FAILED;
-      const rest = isSkipped ? void reply.error(skipError!) : this.#call(command, commands[c]!, request.isRead);
+      const rest = skipError ? void reply.error(skipError) : this.#call(resolved[c], commands[c]!, request.isRead);
       if (rest !== undefined) yield* rest;
-      const isError = reply.isErrorAt(replyStart);
-      hasChangedLibraries ||= command?.isOnScripts === true && command.has('write') && !isError;
-      const hasChanged = this.#shared.version !== changes || hasChangedLibraries;
-      // Client libraries raise the first error as that of the whole transaction. Writes go on after a query's error.
-      if (
-        isError &&
-        !request.isRead &&
-        mode.version >= SINCE.partialErrors &&
-        (hasChanged || (command && isQuery(command)))
-      )
-        markPartial(reply, replyStart);
-      if (command !== undefined) this.#runner.replied(command, reply.byteLength - replyStart);
-      if (isError && executor.lastRefusal !== lastRefusal && command && !isQuery(command))
-        skipError ??= executor.lastRefusal instanceof DiskQuotaError ? SKIPPED_FOR_DISK : SKIPPED_FOR_MEMORY;
-      // The other errors of reads may differ between replicas.
-      if (isError && command?.isReplicable && !command.isPureRead) this.#runner.request.hasFailedWrite = true;
-      if (!isUndecided) continue;
-      if (hasChanged || command?.isPublication) {
-        isUndecided = false;
-        execution.ignoreMemoryLimit();
-      } else if (command?.isOnScripts && execution.calls.wasRefusedMemory && isError) {
-        reply.truncate(requestStart);
-        return reply.error(OUT_OF_MEMORY.error);
-      }
+      if (!progress.endCommand(resolved[c], replyStart)) return;
     }
+  }
+
+  /** @returns undefined if this replica skips the transaction, or has replied that it does not run. */
+  #beginTransaction(request: Request, resolved: readonly Command[], position: number): TransactionProgress | undefined {
+    const runner = this.#runner;
+    const { commands, watched, isRead } = request;
+    assert(runner.feeds.recorder.pendingBytes === 0, 'Cannot begin a transaction: it would miss the events of a feed');
+    const isMemoryFull = runner.checkMemory(request);
+    for (let c = 0; c < commands.length; c++) this.#budget.chargeRead(request, resolved[c], commands[c]!);
+    if (isRead && !runner.mode.isReplying && !isOnScripts(request)) return undefined;
+    const progress = new TransactionProgress(runner, request, isMemoryFull);
+    runner.beginRequest(request, isRead, position, 0);
+    if (isMemoryFull && mayGrow(request)) return void runner.reply.error(OUT_OF_MEMORY.error);
+    if (watched!.some(({ dbIndex = 0, key, version }) => runner.databases.at(dbIndex).versionOf(key) !== version))
+      return void runner.reply.nullArray();
+    return progress;
   }
 
   // Commands

@@ -48,6 +48,8 @@ function mayTakeLong(request: Request): boolean {
 /**
  * The replicated state machine of a strong keyspace. Replicas that have applied the same entries have the same keys and
  * give the same replies. So no command may depend on a clock, a random source or the order of a hash table.
+ *
+ * An entry has four phases (`#runBatch`), and may yield in all but the first. Reads run only between entries.
  */
 export class StateMachine {
   readonly replica: Replica;
@@ -140,13 +142,26 @@ export class StateMachine {
     return value;
   }
 
-  *#runBatch(
-    { version, time, limitBytes, workingLimits, diskLimits, requests, census }: Batch,
-    wantsReplies: boolean,
-    index: number,
-  ): Steps<Replies> {
+  *#runBatch(batch: Batch, isReplying: boolean, index: number): Steps<Replies> {
+    const { version, requests, census } = batch;
+    // 1. Enter: the entry sets the time, the log version and the limits.
+    this.#enter(batch, index);
+    // 2. Execute the requests.
+    const joining = yield* this.#batch.run(requests, { version, isLocal: false, isReplying, census });
+    this.feeds.recorder.endEntry();
+    // 3. Derive the search indexes from the changed keys.
+    if (this.indexes.isBehind) yield* this.indexes.catchUp();
+    // 4. Reply.
+    const replies = yield* joining;
+    if (!this.replica.expiresByLog)
+      this.databases.at(0).sweepExpired(SWEPT_PER_BATCH + SWEPT_PER_REQUEST * requests.length);
+    return replies;
+  }
+
+  #enter({ version, time, limitBytes, workingLimits, diskLimits }: Batch, index: number): void {
     const { replica, databases } = this;
-    const previous = this.databases.shared.context;
+    const previous = databases.shared.context;
+    assert(!databases.shared.quota.isWaived, 'Cannot run an entry: the one before it has left the disk quota waived');
     const logVersion = higherVersion(previous.logVersion, version);
     const ms = Math.max(previous.time.ms, time.ms);
     // Until this entry, reads outside the log have used the previous offset.
@@ -154,7 +169,7 @@ export class StateMachine {
       logVersion < SINCE.absoluteDeadlines
         ? undefined
         : Math.max(previous.time.highestUnixMs ?? 0, ms + previous.time.offsetMs, ms + time.offsetMs);
-    this.databases.shared.enter({
+    databases.shared.enter({
       time: { ms, offsetMs: time.offsetMs, highestUnixMs },
       logVersion,
       limitBytes,
@@ -169,12 +184,6 @@ export class StateMachine {
     }
     databases.shared.quota.beginEntry(diskLimits);
     this.feeds.beginEntry();
-    const joining = yield* this.#batch.run(requests, { version, isLocal: false, isReplying: wantsReplies, census });
-    this.feeds.recorder.endEntry();
-    if (this.indexes.isBehind) yield* this.indexes.catchUp();
-    const replies = yield* joining;
-    if (!replica.expiresByLog) databases.at(0).sweepExpired(SWEPT_PER_BATCH + SWEPT_PER_REQUEST * requests.length);
-    return replies;
   }
 
   /** Skips the rest of an entry that has thrown or yielded. Its changes so far remain. */
