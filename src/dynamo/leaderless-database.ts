@@ -26,7 +26,6 @@ import {
 import { StoredValue } from '../storage/operations/stored-value.ts';
 import { NEVER } from '../storage/records/record.ts';
 import { joinSlotVectors, NO_ENTRIES } from '../storage/records/slot-vector.ts';
-import type { CatchUp } from './anti-entropy/catch-up.ts';
 import type { Route } from './coordinator/first-owners.ts';
 import type { Hints } from './hinted-handoff/hints.ts';
 import type { Keyspace } from './keyspace/keyspace.ts';
@@ -45,7 +44,6 @@ interface EngineParts
   > {
   readonly context: ReplicationContext;
   readonly hints: Hints;
-  readonly catchUp: CatchUp;
   readonly vectorQueries: VectorQueries;
 }
 
@@ -61,10 +59,6 @@ export class LeaderlessDatabase extends RecordDatabase<Keyspace> implements Keye
     this.#engine = engine;
     this.#clock = engine.context.clock;
     this.#causeWaits = new CauseWaits(engine.context, keyspace, engine.vectorQueries);
-  }
-
-  get isCatchingUp(): boolean {
-    return this.#engine.catchUp.isCatchingUp;
   }
 
   get replicaCount(): number {

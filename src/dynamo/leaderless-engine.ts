@@ -25,7 +25,6 @@ import { EarlierProcesses } from '../records/earlier-processes.ts';
 import type { EvictorPorts } from '../records/eviction/record-evictor.ts';
 import { gaugesOf } from '../records/record-replica.ts';
 import { AntiEntropy, type AntiEntropyOptions } from './anti-entropy/anti-entropy.ts';
-import { CatchUp } from './anti-entropy/catch-up.ts';
 import { ConvergenceCheck } from './anti-entropy/convergence-check.ts';
 import { OwnershipHandoff } from './anti-entropy/ownership-handoff.ts';
 import { ReplicaExchange } from './anti-entropy/replica-exchange.ts';
@@ -45,6 +44,7 @@ import { Keyspace } from './keyspace/keyspace.ts';
 import { Quarantine, type QuarantineEntry } from './keyspace/quarantine.ts';
 import { applyRemoteRecord, type ReplicationContext, type ReplicationLimits } from './keyspace/replication-context.ts';
 import { RequestTimers } from './keyspace/request-timers.ts';
+import { RingFreshness } from './keyspace/ring-freshness.ts';
 import { LeaderlessDatabase } from './leaderless-database.ts';
 import { MessageRouter } from './message-router.ts';
 import { LeaderlessStorage } from './persistence/leaderless-storage.ts';
@@ -95,7 +95,6 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   readonly coordinator: Coordinator;
   readonly antiEntropy: AntiEntropy;
   readonly vectorQueries: VectorQueries;
-  readonly catchUp: CatchUp;
   readonly hints: Hints;
   readonly fallback: FallbackReplica;
   readonly handoff: OwnershipHandoff;
@@ -132,12 +131,10 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     );
     this.hintReplay = new HintReplay(this.context, this.hints, options.hints.replayRate);
     this.fallback = new FallbackReplica(this.context, this.hints);
-    this.catchUp = new CatchUp(this.context, (keyspace, peer) => this.antiEntropy.requestRound(keyspace, peer));
-    this.firstOwners = new FirstOwners(this.context, this.catchUp, () => this.forwarder.routesChanged());
-    this.antiEntropy = new AntiEntropy(this.context, options.antiEntropy, this.catchUp, log);
+    this.firstOwners = new FirstOwners(this.context, () => this.forwarder.routesChanged());
+    this.antiEntropy = new AntiEntropy(this.context, options.antiEntropy, log);
     this.vectorQueries = new VectorQueries(this.context, this.antiEntropy);
     this.coordinator = new Coordinator(this.context, this.hints, this.vectorQueries, {
-      catchUp: this.catchUp,
       firstOwners: this.firstOwners,
       forward: (keyspace, operation, sink) => this.forwarder.forward(keyspace, operation, sink),
       forwardElsewhere: (...args) => this.forwarder.forwardElsewhere(...args),
@@ -174,6 +171,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.#router = new MessageRouter(this, this.#futureEpoch);
     for (const keyspace of keyspaces) {
       keyspace.vectors = new SlotVectors(this.context, keyspace);
+      keyspace.freshness = this.#freshnessOf(keyspace);
       const { sweep } = new CollectionSweeper(this.context, keyspace, this.coordinator);
       keyspace.start(this.#evictorPorts(keyspace), sweep);
       keyspace.store.prefetcher.touchSlot = slot =>
@@ -182,13 +180,22 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.databases = new Map(keyspaces.map(keyspace => [keyspace.db, new LeaderlessDatabase(keyspace, this)]));
   }
 
+  #freshnessOf(keyspace: Keyspace): RingFreshness {
+    return new RingFreshness(this.context.clock, {
+      peers: () => this.context.peers,
+      ownersOf: slot => keyspace.placement.replicasOf(slot),
+      canStore: () => keyspace.durability.hasBufferSpace,
+      caughtUpMs: () => this.antiEntropy.caughtUpMs(keyspace),
+      catchUp: missedMs => this.antiEntropy.catchUp(keyspace, missedMs),
+      requestRound: peer => this.antiEntropy.requestRound(keyspace, peer),
+    });
+  }
+
   #evictorPorts(keyspace: Keyspace): EvictorPorts {
     return {
       peers: () => this.context.peers,
       mayWrite: () => true,
       isFetching: slot => keyspace.rebuild.isPending(slot) || keyspace.pendingSlots.isPending(slot),
-      caughtUpMs: () => this.antiEntropy.caughtUpMs(keyspace),
-      catchUp: missedMs => this.antiEntropy.catchUp(keyspace, missedMs),
       isCollectionBlocked: () => this.collector.isBlocked,
       write: (slot, changes) => this.coordinator.replicator.evict(keyspace, slot, changes),
       flush: upTo => this.flushes.flushUpTo(keyspace, upTo),
@@ -241,7 +248,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.#lastAwaited = [];
     this.hints.ringChanged();
     this.antiEntropy.ringChanged();
-    this.catchUp.ringChanged();
+    for (const { freshness } of this.keyspaces.values()) freshness.ringChanged();
     this.handoff.ringChanged();
     this.convergence.ringChanged();
     for (const polls of this.#polls) polls.ringChanged();
@@ -285,7 +292,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
 
   peerReturned(peer: Peer): void {
     this.flushes.peerReturned(peer);
-    this.catchUp.fellBehind(peer);
+    for (const { freshness } of this.keyspaces.values()) freshness.fellBehind(peer);
     this.firstOwners.linkUp(peer);
     this.antiEntropy.syncSoon(peer);
   }
@@ -312,7 +319,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   tick(): void {
     if (this.#batchedWrites.hasBacklog()) this.context.timers.standStill();
     this.context.timers.tick();
-    this.catchUp.tick();
+    for (const { freshness } of this.keyspaces.values()) freshness.tick();
     this.firstOwners.tick();
     if (this.rebuildingSlots === 0) this.context.heldVersions.start(this.context.stamps.last);
     for (const keyspace of this.keyspaces.values()) keyspace.updatePeerFreeBytes(this.context.peers);

@@ -27,6 +27,10 @@ export abstract class RecordDatabase<Replica extends RecordReplica> {
     return this.keyspace.transactions;
   }
 
+  get isCatchingUp(): boolean {
+    return this.keyspace.freshness.isCatchingUp;
+  }
+
   get eviction(): Eviction {
     return this.keyspace.evictor;
   }

@@ -28,8 +28,6 @@ export class GossipPeer {
   summary: SummaryVector | undefined;
   /** When this node last caught up with the member, even if that was itself catching up. */
   caughtUpMs = Number.NEGATIVE_INFINITY;
-  /** When the last completed pull from the member began. */
-  pulledMs = Number.NEGATIVE_INFINITY;
   /** The keys to fetch again in the next pull from the member. */
   repairs: readonly KeyRange[] | undefined;
   /** The id of the member's latest pull. */
@@ -51,8 +49,7 @@ export class GossipPeer {
     this.#pullTimeoutMs = Math.min(2 * this.#pullTimeoutMs, MAX_PULL_TIMEOUT_MS);
   }
 
-  pullCompleted(beganMs: number): void {
-    this.pulledMs = beganMs;
+  pullCompleted(): void {
     this.#pullTimeoutMs = MIN_PULL_TIMEOUT_MS;
   }
 

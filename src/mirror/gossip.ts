@@ -34,7 +34,6 @@ const THROTTLE_MS = 1_000;
 interface Pull {
   readonly id: number;
   readonly from: Peer;
-  readonly beganMs: number;
   /** The deadline for the next response. */
   untilMs: number;
   readonly delta: IncomingDelta;
@@ -141,11 +140,6 @@ export class Gossip {
       this.pullFromAny(this.#peers.filter(peer => this.#stateOf(peer).caughtUpMs <= missedMs));
   }
 
-  /** Whether a pull from the member that began at or after this monotonic time has completed. */
-  hasPulledSince(peer: Peer, sinceMs: number): boolean {
-    return this.#stateOf(peer).pulledMs >= sinceMs;
-  }
-
   /** See `MirrorLag`. */
   get sinceCaughtUpMs(): number {
     return this.#peers.length === 0 ? 0 : this.#host.clock.monotonicMs() - this.#caughtUpMs;
@@ -232,6 +226,7 @@ export class Gossip {
     state.repairs = undefined;
     const ranges = repairs ?? this.#fetchedRange();
     if (!this.send(peer, ranges ? { kind: 'pullRanges', id, summary, ranges } : { kind: 'pull', id, summary })) return;
+    this.#keyspace.freshness.mergeBegan(peer);
     const delta = new IncomingDelta(
       this.#keyspace,
       this.#host.workingMemory,
@@ -242,7 +237,6 @@ export class Gossip {
     this.#pull = {
       id,
       from: peer,
-      beganMs: this.#host.clock.monotonicMs(),
       untilMs: this.#deadlineMs(peer, 0),
       delta,
       parts: 0,
@@ -370,9 +364,12 @@ export class Gossip {
       return this.#endPull();
     }
     const state = this.#stateOf(from);
-    // Only now: a timeout discards the staged parts, so the next attempt needs the longer one throughout.
-    if (part.isLast) state.pullCompleted(pull.beganMs);
-    if (part.isLast && part.changes.length > 0) this.#hasLoggedShortage = false;
+    if (part.isLast) {
+      // Only now: a timeout discards the staged parts, so the next attempt needs the longer one throughout.
+      state.pullCompleted();
+      this.#keyspace.freshness.mergeEnded(from, true);
+      if (part.changes.length > 0) this.#hasLoggedShortage = false;
+    }
     if (sender !== undefined) state.summary = sender.summary;
     if (sender !== undefined && this.#keyspace.isComplete) {
       if (sender.isComplete) this.#markCaughtUp(from);

@@ -41,7 +41,6 @@ import {
   PAST_DEADLINE,
   WRITTEN,
 } from '../storage/operations/outcome.ts';
-import { Absence } from './absence.ts';
 import { Comparison } from './comparison.ts';
 import { type DeltaLimits, deltaLimits, stagedBytesOf } from './delta-limits.ts';
 import { Departure } from './departure.ts';
@@ -49,6 +48,7 @@ import { DigestCheck } from './digest-check.ts';
 import { Gossip } from './gossip.ts';
 import { MergeLock } from './merge-lock.ts';
 import type { MirrorMessage, MirrorMessages } from './messages.ts';
+import { MirrorFreshness } from './mirror-freshness.ts';
 import { MirrorKeyspace, placementOnAll } from './mirror-keyspace.ts';
 import { MirrorSession } from './mirror-session.ts';
 import { Stability } from './stability.ts';
@@ -78,7 +78,6 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
   readonly gossip: Gossip;
   readonly digestCheck: DigestCheck;
   readonly departure: Departure;
-  readonly absence: Absence;
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
   readonly #stability: Stability;
@@ -102,7 +101,13 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
     const limits = (): DeltaLimits =>
       deltaLimits(options.mirrorStagingBytes ?? stagedBytesOf(host.workingMemory.limits));
     this.gossip = new Gossip(this.keyspace, host, messages, limits, this.#lock);
-    this.absence = new Absence(this.gossip, host.clock, () => this.#peers());
+    this.keyspace.freshness = new MirrorFreshness(host.clock, {
+      peers: () => this.#members.peers,
+      canStore: () => this.durability.hasBufferSpace,
+      caughtUpMs: () => this.gossip.caughtUpMs,
+      catchUp: missedMs => this.gossip.catchUp(missedMs),
+      pullFromAny: peers => this.gossip.pullFromAny(peers),
+    });
     this.digestCheck = new DigestCheck(this.keyspace, host, this.gossip);
     this.#stability = new Stability(this.keyspace, host, this.gossip, this.#lock);
     this.#comparison = new Comparison(this.keyspace, host, this.gossip, this.#lock.clock);
@@ -122,8 +127,6 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
       peers: () => this.#peers(),
       mayWrite: () => this.keyspace.isComplete && !this.#lock.isHeld && !this.departure.isLeaving,
       isFetching: () => false,
-      caughtUpMs: () => this.gossip.caughtUpMs,
-      catchUp: missedMs => this.gossip.catchUp(missedMs),
       isCollectionBlocked: () => this.#peers().some(({ reachable }) => !reachable),
       write: (slot, changes) => this.keyspace.applyAll(slot, changes),
       flush: upTo => this.keyspace.flush(upTo),
@@ -171,14 +174,16 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
 
   /** The ticks during a merge count as one. */
   tick(): void {
-    this.absence.tick();
+    this.keyspace.freshness.tick();
     if (this.#isTickDue) return;
     this.#isTickDue = true;
-    this.#lock.whenFree(() => this.#tick());
+    const dueMs = this.#host.clock.monotonicMs();
+    this.#lock.whenFree(() => this.#tick(dueMs));
   }
 
-  #tick(): void {
+  #tick(dueMs: number): void {
     this.#isTickDue = false;
+    this.keyspace.freshness.interrupted(this.#host.clock.monotonicMs() - dueMs);
     this.keyspace.updatePeerFreeBytes(this.#peers());
     if (this.#awaitedBytes > 0 && !awaitsSpace(this.durability.space, this.#awaitedBytes)) this.#awaitedBytes = 0;
     if (this.durability.refusal !== undefined) this.#awaitedBytes = 0;
@@ -211,11 +216,7 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
   }
 
   get isThrottled(): boolean {
-    return this.gossip.isOutrunningPeer || this.absence.isCatchingUp || this.#awaitedBytes > 0;
-  }
-
-  get isCatchingUp(): boolean {
-    return this.absence.isCatchingUp;
+    return this.gossip.isOutrunningPeer || this.keyspace.freshness.isCatchingUp || this.#awaitedBytes > 0;
   }
 
   get isMerging(): boolean {
@@ -432,7 +433,7 @@ export class MirrorDatabase extends RecordDatabase<MirrorKeyspace> implements Ke
     this.#mustWait(session) || (isWrite(operation) && this.isThrottled);
 
   #advanceWaiting(): void {
-    this.absence.advance();
+    this.keyspace.freshness.advance();
     if (this.#waiting.isEmpty) return;
     this.#waiting.advance(this.#host.clock.monotonicMs(), this.#isHeldBack, (operation, sink) =>
       this.run(operation, sink),

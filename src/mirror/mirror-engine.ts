@@ -40,9 +40,9 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
   /** A bootstrap member starts complete, with no keys. A node that joins later first catches up. */
   bootstrapped(bootstrapMembers: readonly VoterCandidate[]): void {
     if (!bootstrapMembers.some(({ id }) => id === this.#host.actor)) return;
-    for (const { keyspace, absence } of this.databases.values()) {
+    for (const keyspace of this.#keyspaces) {
       keyspace.declareComplete();
-      absence.bootstrapped();
+      keyspace.freshness.bootstrapped();
     }
   }
 

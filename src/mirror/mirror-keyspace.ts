@@ -26,6 +26,7 @@ import { ChangeLog, dotsToList } from './change-log.ts';
 import { deltaBytesOf } from './delta-limits.ts';
 import { FlushRepairs } from './flush-repairs.ts';
 import { type Change, type DeltaStatus, fillsMessage } from './messages.ts';
+import type { MirrorFreshness } from './mirror-freshness.ts';
 import { evictRest, keysPartlyFlushedOnArrival, restOf } from './partly-flushed-keys.ts';
 import { ReplicaState, type StoredState } from './replica-state.ts';
 import type { SummaryVector } from './summary-vector.ts';
@@ -50,6 +51,8 @@ export interface ReplicaJournal {
 /** This node's replica of a mirror keyspace: all keys, and a summary vector of the writes that they include. */
 export class MirrorKeyspace extends RecordReplica {
   placement: ReplicaPlacement;
+  /** The database sets it at once. */
+  freshness!: MirrorFreshness;
   readonly state = new ReplicaState();
   readonly log: ChangeLog;
   readonly flushRepairs = new FlushRepairs();

@@ -15,7 +15,7 @@ const MAX_WAITING = 10_000;
 
 /**
  * Client operations that wait briefly for a catch-up, or for writes that their session has seen. Writes that wait for a
- * slower peer or an `Absence` are never rejected: each connection has one such command, and stops reading.
+ * slower peer or `MirrorFreshness` are never rejected: each connection has one such command, and stops reading.
  */
 export class WaitingOperations {
   readonly #keyspace: MirrorKeyspace;

@@ -15,6 +15,7 @@ import { tombstoneBytesOf } from './crdt/all-keys.ts';
 import { CrdtCollections, collectionTime } from './crdt/crdt-collections.ts';
 import type { Sweep } from './crdt/expired-collections.ts';
 import { type EvictorPorts, RecordEvictor } from './eviction/record-evictor.ts';
+import type { Freshness } from './freshness.ts';
 import { StoreMaintenance } from './store-maintenance.ts';
 import { Transactions } from './transactions/transactions.ts';
 
@@ -29,6 +30,7 @@ export type ReplicaPlacement = Pick<Placement, 'isSingleNode' | 'replicasOf' | '
  */
 export abstract class RecordReplica {
   abstract readonly placement: ReplicaPlacement;
+  abstract readonly freshness: Freshness;
   readonly policy: KeyspacePolicy;
   readonly db: number;
   /** Decides which of this node's responses wait for its disk. */

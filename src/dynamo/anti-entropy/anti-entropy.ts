@@ -29,7 +29,6 @@ import {
   type SyncPageReply,
   type SyncRoot,
 } from '../wire/sync-messages.ts';
-import type { CatchUp } from './catch-up.ts';
 import { SyncRateLimits, type SyncRates } from './sync-rate-limits.ts';
 import { SyncResponder } from './sync-responder.ts';
 import { SyncRound } from './sync-round.ts';
@@ -89,7 +88,6 @@ export class AntiEntropy {
   readonly responder: SyncResponder;
   readonly #context: ReplicationContext;
   readonly #options: AntiEntropyOptions;
-  readonly #catchUp: CatchUp;
   readonly #scheduler = new SyncScheduler();
   readonly #waits = new SyncWaits(schedule => this.#scheduler.scheduleAt(schedule, 0));
   readonly #limits: SyncRateLimits;
@@ -99,8 +97,7 @@ export class AntiEntropy {
   readonly #offerTimeouts = new Map<Keyspace, number>();
   #nextRound: number;
 
-  constructor(context: ReplicationContext, options: AntiEntropyOptions, catchUp: CatchUp, log: Log) {
-    this.#catchUp = catchUp;
+  constructor(context: ReplicationContext, options: AntiEntropyOptions, log: Log) {
     this.#context = context;
     this.#nextRound = firstOperationId(context);
     this.#options = options;
@@ -350,7 +347,7 @@ export class AntiEntropy {
     const round = new SyncRound(this.#nextRound++, this.#context.epoch, nowMs);
     this.#scheduler.begin(schedule, round);
     round.floor = schedule.keyspace.vectors.marks.nextFloor();
-    if (isShared(schedule)) this.#catchUp.roundOpened(schedule.keyspace, schedule.peer);
+    if (isShared(schedule)) schedule.keyspace.freshness.mergeBegan(schedule.peer);
     this.#context.counters.syncRounds++;
     if (!schedule.isFetch) return this.#sendOpening(schedule, round);
     // Pages need no state at the peer.
@@ -390,8 +387,8 @@ export class AntiEntropy {
     }
     if (failure === undefined && round?.peerIsComplete && !round.hasRejected)
       keyspace.vectors.mergedAll(peer, slots, round);
-    this.#catchUp.roundEnded(keyspace, peer, failure === undefined);
-    const isBehind = this.#catchUp.isBehind(keyspace, peer);
+    keyspace.freshness.mergeEnded(peer, failure === undefined);
+    const isBehind = keyspace.freshness.isBehind(peer);
     const { intervalMs } = this.#options;
     const waitMs = mustMerge(schedule) || isBehind ? Math.min(REBUILD_INTERVAL_MS, intervalMs) : intervalMs;
     // Rounds with another region take long enough to overlap the loss that the next one must repair.

@@ -81,7 +81,7 @@ export class Coordinator {
     // Replicas acknowledge a large value (`SendWindow`).
     if (value.length >= LARGE_BYTES && !keyspace.isSoleReplica) return false;
     if (!keyspace.hasMemoryFor(value.length) || !keyspace.peersHaveMemoryFor(value.length)) return false;
-    return keyspace.takesPlainSet(slot, key, value) && !this.#parts.catchUp.delaysBlindWrites(keyspace, slot);
+    return keyspace.takesPlainSet(slot, key, value) && !keyspace.delaysBlindWrites(slot);
   }
 
   /** Runs a forwarded operation on that fast path. @returns false if it has done nothing. */

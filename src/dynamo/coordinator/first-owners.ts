@@ -1,7 +1,6 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { isWrite, type KeyOperation, needsFirstOwner } from '../../commands/core/key-operation.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
-import type { CatchUp } from '../anti-entropy/catch-up.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { STALL_MS } from '../keyspace/request-timers.ts';
@@ -64,7 +63,6 @@ type Shutdown = 'replaying' | 'draining' | 'resigned';
  */
 export class FirstOwners {
   readonly #context: ReplicationContext;
-  readonly #catchUp: CatchUp;
   readonly #routesChanged: () => void;
   readonly #timeoutMs: number;
   /** With the other members of this region. */
@@ -79,9 +77,8 @@ export class FirstOwners {
   #tickedMs: number;
 
   /** @param routesChanged is called when an operation that has to wait may have a coordinator. */
-  constructor(context: ReplicationContext, catchUp: CatchUp, routesChanged: () => void) {
+  constructor(context: ReplicationContext, routesChanged: () => void) {
     this.#context = context;
-    this.#catchUp = catchUp;
     this.#routesChanged = routesChanged;
     this.#timeoutMs = Math.max(MIN_SILENCE_MS, context.limits.requestTimeoutMs / 2);
     this.#tickedMs = context.clock.monotonicMs();
@@ -199,7 +196,7 @@ export class FirstOwners {
     if (handover === undefined || !from.linked || !isOfThisEpoch(this.#context, from, claim.epoch)) return;
     this.#checkSelf();
     const { isHonoured } = handover;
-    if (claim.isBypassing) this.#catchUp.fellBehind(from);
+    if (claim.isBypassing) for (const { freshness } of this.#context.keyspaces.values()) freshness.fellBehind(from);
     if (handover.receive(claim)) this.#sendClaim(from, handover);
     if (!handover.isBypassed) from.isSilent = false;
     from.isUnwilling = !handover.isHonoured;
@@ -262,8 +259,8 @@ export class FirstOwners {
 
   /** The last writes of a former coordinator may have reached only some of the other owners. */
   #prepareTakeover(): void {
-    const routed = [...this.#context.keyspaces.values()].filter(({ policy }) => policy.coordinator === 'first');
-    for (const peer of this.#handovers.keys()) this.#catchUp.fellBehind(peer, routed);
+    for (const { policy, freshness } of this.#context.keyspaces.values())
+      if (policy.coordinator === 'first') for (const peer of this.#handovers.keys()) freshness.fellBehind(peer);
   }
 
   /** After a stall, commands from the sockets may come before the next tick. */

@@ -24,7 +24,6 @@ import { needsRead } from '../../storage/operations/mutation.ts';
 import { type Outcome, type OutcomeSink, PAST_DEADLINE } from '../../storage/operations/outcome.ts';
 import { NO_RECORD } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
-import type { CatchUp } from '../anti-entropy/catch-up.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { STALL_MS } from '../keyspace/request-timers.ts';
@@ -46,7 +45,6 @@ const CATCHING_UP = 'the first owner of this collection is catching up, and no o
 const TOO_SLOW = `the transaction would block its owner for over ${MAX_PAUSE_MS / 1000} s, and has changed nothing`;
 
 export interface Routing {
-  readonly catchUp: CatchUp;
   readonly firstOwners: FirstOwners;
   /** Takes over an operation whose slot moves to another coordinator before it has had any effect. */
   readonly forward: ForwardOperation;
@@ -125,15 +123,15 @@ export class TransactionCoordinator {
    */
   #hasForwardedLargeRead(keyspace: Keyspace, operation: SlotTransaction, sink: OutcomeSink): boolean {
     const { slot, key, readNeed } = operation;
-    const { placement, collections, rebuild } = keyspace;
-    const { catchUp, firstOwners, forwardElsewhere } = this.#parts;
-    const isBehind = rebuild.isPending(slot) || (operation.witnesses !== undefined && catchUp.isCatchingUp);
+    const { placement, collections, rebuild, freshness } = keyspace;
+    const { firstOwners, forwardElsewhere } = this.#parts;
+    const isBehind = rebuild.isPending(slot) || (operation.witnesses !== undefined && freshness.isCatchingUp);
     if ((placement.needOf(readNeed) === 1 && !isBehind) || operation.isFromFirstOwner) return false;
     // A node that is rebuilding cannot tell the size.
     if (!collections.isLarge(slot, key) && !rebuild.isPending(slot)) return false;
     if (this.#context.clusterVersion() < SINCE.largeCollections) return false;
     if (this.hasMoved(keyspace, { ...operation, needsFirstOwner: true }, sink)) return true;
-    if (!catchUp.isCatchingUp || firstOwners.firstOwnerOf(keyspace, slot) !== this.#context.here) return false;
+    if (!freshness.isCatchingUp || firstOwners.firstOwnerOf(keyspace, slot) !== this.#context.here) return false;
     if (placement.localReplicasOf(slot).filter(isReady).length <= placement.needOf(readNeed)) return false;
     forwardElsewhere(keyspace, { ...operation, needsFirstOwner: false }, sink, CATCHING_UP);
     return true;
@@ -150,7 +148,7 @@ export class TransactionCoordinator {
 
   /** Whether an overwrite must read first, because this node is catching up. */
   #delaysBlindWrite(keyspace: Keyspace, { slot, readNeed }: Pending['operation']): boolean {
-    return !readsQuorum(keyspace, readNeed) && this.#parts.catchUp.delaysBlindWrites(keyspace, slot);
+    return !readsQuorum(keyspace, readNeed) && keyspace.delaysBlindWrites(slot);
   }
 
   /**
@@ -210,8 +208,8 @@ export class TransactionCoordinator {
 
   /** While this node may lack acknowledged writes, a read that precedes a decision waits for the other owners. */
   #read(keyspace: Keyspace, read: KeyRead, purpose: ReadPurpose, done: ReadContinuation): void {
-    const { catchUp, reads } = this.#parts;
-    const owners = readsQuorum(keyspace, read.need) ? 'none' : catchUp.ownersToRead(keyspace, read.slot);
+    const { reads } = this.#parts;
+    const owners = readsQuorum(keyspace, read.need) ? 'none' : keyspace.freshness.ownersToRead(read.slot);
     const isWidened = owners === 'all' && read.need === 'local-one';
     reads.read(keyspace, isWidened ? { ...read, need: 'one' } : read, owners === 'none' ? purpose : 'newest', done);
   }
@@ -288,7 +286,7 @@ export class TransactionCoordinator {
     const unread = keyspace.isSoleReplica ? [] : undeclaredKeysOf(operation, effect.outcome);
     if (unread.length === 0) return false;
     if (discardedRuns >= MAX_DISCARDED_RUNS) {
-      if (witnesses === undefined && this.#parts.catchUp.ownersToRead(keyspace, slot) === 'none') return false;
+      if (witnesses === undefined && keyspace.freshness.ownersToRead(slot) === 'none') return false;
       effect.discard();
       sink.complete({ status: 'unavailable', reason: UNREAD_KEYS });
       return true;

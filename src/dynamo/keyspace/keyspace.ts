@@ -25,6 +25,7 @@ import type { SlotVectors } from '../sessions/slot-vectors.ts';
 import { CollectedTombstones } from './collected-tombstones.ts';
 import { EarlierTotals } from './earlier-totals.ts';
 import { LastFlush } from './last-flush.ts';
+import type { RingFreshness } from './ring-freshness.ts';
 import { type Merged, SlotMerges } from './slot-merges.ts';
 import { SlotReads } from './slot-reads.ts';
 import { type OtherReplicaSet, WriteQuorum } from './write-quorum.ts';
@@ -81,8 +82,9 @@ export class Keyspace extends RecordReplica {
   readonly collected = new CollectedTombstones(COLLECTED_REMEMBERED);
   readonly earlierTotals = new EarlierTotals();
   readonly lastFlush = new LastFlush();
-  /** The engine sets it at once. */
+  /** The engine sets these at once. */
   vectors!: SlotVectors;
+  freshness!: RingFreshness;
   #placement: Placement;
   /** How complete the data of the rebuilding slots was; undefined if more than the tail was missing. */
   #found: Completeness | undefined;
@@ -388,6 +390,17 @@ export class Keyspace extends RecordReplica {
     const { waitsForDisk, refusal } = this.durability;
     if (refusal !== undefined || (waitsForDisk && !placement.isSingleNode)) return false;
     return placement.isInBothSets(slot) && !mayNeedMore && !this.rebuild.isPending(slot);
+  }
+
+  /**
+   * Whether a plain `SET` must read too, to replace the increments and fields that this node has missed. If any owner
+   * coordinates, one that has not been away keeps its speed instead.
+   */
+  delaysBlindWrites(slot: number): boolean {
+    // Saves every `SET` a reading of the clock.
+    if (this.isSoleReplica) return false;
+    const { freshness, policy } = this;
+    return freshness.ownersToRead(slot) !== 'none' && (freshness.wasAway || policy.coordinator === 'first');
   }
 
   /** The highest timestamp in the key's record, including its expiry's. Without a record, the last flush's, or 0. */

@@ -1,7 +1,6 @@
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { ClockHand, type Demand, isMet } from '../../engine-host/clock-hand.ts';
-import type { Durability } from '../../engine-host/durability.ts';
 import type { EngineHost } from '../../engine-host/engine-host.ts';
 import { type Eviction, type HitCounters, VICTIMS_PER_STEP } from '../../engine-host/eviction.ts';
 import { evictionPolicyOf, type KeyspacePolicy, mayEvictByAge } from '../../engine-host/policy.ts';
@@ -14,13 +13,13 @@ import type { RecordStore } from '../../storage/record-store.ts';
 import { hasLiveString, type StringsAndCollections, sizesOf, tombstoneBytesOf } from '../crdt/all-keys.ts';
 import { collectionTime } from '../crdt/crdt-collections.ts';
 import { deletionOf, expiryDeletionOf, isDeletionKey, type RecordChange } from '../crdt/record-changes.ts';
+import type { Freshness } from '../freshness.ts';
 import { keysFlushedBy, nextFlushStamp } from './age-cutoff.ts';
-import { CatchUp } from './catch-up.ts';
 import { RECORD_OVERHEAD_BYTES, sourcesOf, stringRecordOf } from './record-sources.ts';
 
 export interface EvictedKeyspace extends StringsAndCollections {
   readonly policy: KeyspacePolicy;
-  readonly durability: Durability;
+  readonly freshness: Freshness;
   readonly placement: { writersOf(slot: number): readonly Peer[] };
   readonly writeRefusal: Outcome | undefined;
 }
@@ -33,10 +32,6 @@ export interface EvictorPorts {
   isFetching(slot: number): boolean;
   /** Whether this node may write to the keyspace now. */
   mayWrite(): boolean;
-  /** The monotonic time before which this node has the writes of all connected members, if there are any. */
-  caughtUpMs(): number;
-  /** Makes `caughtUpMs` pass this time soon. Called at each tick until it has. */
-  catchUp(missedMs: number): void;
   /** Whether tombstones cannot be collected now, for example because a member is down. */
   isCollectionBlocked(): boolean;
   /** Stores the changes, which only delete, and replicates them. */
@@ -89,7 +84,6 @@ export class RecordEvictor implements Eviction {
   readonly #host: EngineHost;
   readonly #ports: EvictorPorts;
   readonly #hand: ClockHand;
-  readonly #catchUp: CatchUp;
   #isScheduled = false;
   /** Whether only flushes evict, until tombstones can be collected again. */
   #evictsByAge = false;
@@ -108,7 +102,6 @@ export class RecordEvictor implements Eviction {
     this.#keyspace = keyspace;
     this.#host = host;
     this.#ports = ports;
-    this.#catchUp = new CatchUp(host.clock.monotonicMs(), () => ports.caughtUpMs());
     this.#hand = new ClockHand((keyspace.store.hashOf(Buffer.from(host.actor)) >>> 0) % SLOT_COUNT);
   }
 
@@ -137,7 +130,7 @@ export class RecordEvictor implements Eviction {
   }
 
   get isPaused(): boolean {
-    return isVolatile(evictionPolicyOf(this.#keyspace.policy)) && this.#isBehind();
+    return isVolatile(evictionPolicyOf(this.#keyspace.policy)) && this.#keyspace.freshness.wasIsolated;
   }
 
   get stores(): readonly (RecordStore | undefined)[] {
@@ -179,7 +172,7 @@ export class RecordEvictor implements Eviction {
   #awaitsCatchUp(): boolean {
     const { maxMemoryBytes } = this.#keyspace.policy;
     if (maxMemoryBytes === 0 || this.#usedBytes() < (1 - HEADROOM / 2) * maxMemoryBytes || !this.isPaused) return false;
-    return this.canEvict && this.#catchUp.durationMs(this.#host.clock.monotonicMs()) < MAX_DELAY_MS;
+    return this.canEvict && this.#keyspace.freshness.recoveryMs < MAX_DELAY_MS;
   }
 
   #isDelaying(): boolean {
@@ -218,18 +211,12 @@ export class RecordEvictor implements Eviction {
 
   /** Replicated writes get less headroom, so that normally only the node that has accepted them evicts. */
   tick(): void {
-    const { policy, durability } = this.#keyspace;
-    this.#catchUp.tick(this.#host.clock.monotonicMs(), this.#ports.peers(), durability.hasBufferSpace);
+    const { policy, freshness } = this.#keyspace;
     if (policy.maxMemoryBytes > 0 && evictionPolicyOf(policy) !== 'noeviction') {
-      const { awaitedMs } = this.#catchUp;
-      if (awaitedMs !== undefined) this.#ports.catchUp(awaitedMs);
+      freshness.expediteRecovery();
       this.#step(HEADROOM / 2);
     }
     this.#resumeDelayed();
-  }
-
-  #isBehind(): boolean {
-    return this.#ports.peers().length > 1 && this.#catchUp.isBehind(this.#host.clock.monotonicMs());
   }
 
   /** Whether a key may consist of several writes: the fields of a collection, or the increments of a counter. */
@@ -259,7 +246,8 @@ export class RecordEvictor implements Eviction {
     this.#evictsByAge = mayFlush && (hasTooMany || (this.#evictsByAge && this.#ports.isCollectionBlocked()));
     const liveBytes = this.#usedBytes() - tombstoneBytesOf(this.#keyspace);
     const excess = Math.max(liveBytes - (1 - headroom) * limit, this.#usedBytes() - limit);
-    if (this.#evictsByAge || (mayFlush && this.#hasCompoundKeys() && this.#isBehind())) this.#evictOldest(limit);
+    if (this.#evictsByAge || (mayFlush && this.#hasCompoundKeys() && this.#keyspace.freshness.wasIsolated))
+      this.#evictOldest(limit);
     else if (excess > 0) {
       const wantedBytes = excess + BATCH * limit;
       const neededBytes = Math.min(wantedBytes, Math.max(0, liveBytes - this.#liveBytes));

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { CatchUp } from '../../../src/dynamo/anti-entropy/catch-up.ts';
+import { RingFreshness } from '../../../src/dynamo/keyspace/ring-freshness.ts';
 import type { KeyedDatabase } from '../../../src/engine/database.ts';
 import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
 import { CrdtNodes } from '../../records/crdt/crdt-nodes.ts';
@@ -55,7 +55,7 @@ describe.each(Object.entries(ABSENCES))('an owner that returns from a %s', (_, b
   });
 
   it('would otherwise act on stale data', () => {
-    vi.spyOn(CatchUp.prototype, 'ownersToRead').mockReturnValue('none');
+    vi.spyOn(RingFreshness.prototype, 'ownersToRead').mockReturnValue('none');
     expect(decideAtN3(afterAbsence())).not.toEqual(RIGHT);
   });
 
