@@ -3,6 +3,8 @@ import { takesDeletion } from '../engine-host/space-waits.ts';
 import { isFieldKey } from '../lib/field-key.ts';
 import type { Clock } from '../lib/ports/clock.ts';
 import { PER_SLICE, PER_TASK } from '../lib/time-slices.ts';
+import type { RecordRef } from '../storage/record-store.ts';
+import { TombstoneCursor } from '../storage/tombstone-cursor.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import type { Stability } from './stability.ts';
 
@@ -30,21 +32,19 @@ export class StableTombstones {
   readonly #keyspace: MirrorKeyspace;
   readonly #stability: Stability;
   readonly #clock: Clock;
+  readonly #cursor: TombstoneCursor;
   #nextPassMs = 0;
   /** The stable timestamp at the start of the last pass. */
   #passedUpTo: Stamp = NO_STAMP;
-  /** The cursor; slot −1 between passes. */
-  #slot = -1;
-  #hash = 0;
+  #isInPass = false;
   /** The number of tombstones after the last tick. */
   #tombstones = 0;
-  /** The fields that this tick has removed. */
-  #fields = 0;
 
   constructor(keyspace: MirrorKeyspace, stability: Stability, clock: Clock) {
     this.#keyspace = keyspace;
     this.#stability = stability;
     this.#clock = clock;
+    this.#cursor = new TombstoneCursor(keyspace.store);
   }
 
   /** @param stableUpTo `Gossip.collectableUpTo`. */
@@ -57,41 +57,35 @@ export class StableTombstones {
   }
 
   #collect(budget: number, stableUpTo: Stamp): void {
-    const { store, durability } = this.#keyspace;
+    const { store, durability, collections } = this.#keyspace;
     const nowMs = this.#clock.monotonicMs();
-    if (this.#slot < 0) {
+    if (!this.#isInPass) {
       const isDue = stableUpTo > this.#passedUpTo || nowMs >= this.#nextPassMs;
       if (store.accounts.tombstoneCount === 0 || stableUpTo === NO_STAMP || !isDue) return;
       this.#passedUpTo = stableUpTo;
       this.#nextPassMs = nowMs + INTERVAL_MS;
-      this.#slot = store.accounts.tombstoneSlots.firstFrom(0);
-      this.#hash = 0;
+      this.#isInPass = true;
     }
     // Each removal needs a disk write.
     if (durability.refusal !== undefined || !takesDeletion(durability.space)) return;
-    this.#fields = 0;
-    for (let left = budget; left > 0 && this.#slot >= 0 && this.#fields < MAX_FIELDS_PER_TICK;)
-      left -= this.#removeSome(Math.min(left, PER_TASK.lookups), stableUpTo);
+    const wallMs = this.#clock.wallMs();
+    for (let left = budget, fields = 0; left > 0 && fields < MAX_FIELDS_PER_TICK;) {
+      const found = this.#cursor.step(Math.min(left, PER_TASK.lookups), ref => this.#isStable(ref, wallMs, stableUpTo));
+      this.#isInPass = found !== undefined;
+      if (found === undefined) return;
+      const { slot, keys, examined } = found;
+      for (const key of keys) if (!collections.hidesFields(slot, key)) store.remove(slot, store.hashOf(key), key);
+      fields += keys.filter(isFieldKey).length;
+      left -= 1 + examined;
+    }
   }
 
-  /** @returns the number of records examined, at least 1. */
-  #removeSome(limit: number, stableUpTo: Stamp): number {
-    const { store, collections } = this.#keyspace;
-    const wallMs = this.#clock.wallMs();
-    const stable: { readonly hash: number; readonly key: Buffer }[] = [];
-    let visited = 1;
-    const next = store.scan(this.#slot, this.#hash, limit, (ref, hash) => {
-      visited++;
-      if (!store.records.isTombstone(ref) || store.records.isPrematurelyExpired(ref, wallMs)) return;
-      const endStamp = Math.max(store.records.newestStampOf(ref), stampAt(store.records.expiryAtMs(ref)));
-      if (endStamp <= stableUpTo) stable.push({ hash, key: store.records.keyOf(ref) });
-      else this.#stability.reach(endStamp);
-    });
-    for (const { hash, key } of stable)
-      if (!collections.hidesFields(this.#slot, key)) store.remove(this.#slot, hash, key);
-    this.#fields += stable.filter(({ key }) => isFieldKey(key)).length;
-    this.#hash = Math.max(0, next);
-    if (next < 0) this.#slot = store.accounts.tombstoneSlots.firstFrom(this.#slot + 1);
-    return visited;
+  /** If the tombstone is not stable yet, surveys continue until it is. */
+  #isStable(ref: RecordRef, wallMs: number, stableUpTo: Stamp): boolean {
+    const { records } = this.#keyspace.store;
+    if (records.isPrematurelyExpired(ref, wallMs)) return false;
+    const endStamp = Math.max(records.newestStampOf(ref), stampAt(records.expiryAtMs(ref)));
+    if (endStamp > stableUpTo) this.#stability.reach(endStamp);
+    return endStamp <= stableUpTo;
   }
 }

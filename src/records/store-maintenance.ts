@@ -4,6 +4,7 @@ import type { ExpiryPublisher } from '../engine-host/keyspace-events.ts';
 import { takesDeletion } from '../engine-host/space-waits.ts';
 import { isFieldKey } from '../lib/field-key.ts';
 import { PER_SLICE, PER_TASK, workMeter } from '../lib/time-slices.ts';
+import { TombstoneCursor } from '../storage/tombstone-cursor.ts';
 import type { StringsAndCollections } from './crdt/all-keys.ts';
 import { ExpiredCollections, type Sweep } from './crdt/expired-collections.ts';
 
@@ -36,9 +37,7 @@ export class StoreMaintenance {
   readonly #clock: MaintenanceClock;
   readonly #publisher: () => ExpiryPublisher | undefined;
   readonly #collections: ExpiredCollections;
-  /** The cursor of the tombstone scan. */
-  #slot = 0;
-  #hash = 0;
+  readonly #tombstones: TombstoneCursor;
   #tickedMs = Number.POSITIVE_INFINITY;
 
   /** @param publisher as `KeyspaceEvents.publisherOfExpired`. @param sweep as for `ExpiredCollections`. */
@@ -49,6 +48,7 @@ export class StoreMaintenance {
     sweep: Sweep = () => 'skipped',
   ) {
     this.#collections = new ExpiredCollections(keyspace, publisher, sweep);
+    this.#tombstones = new TombstoneCursor(keyspace.store);
     this.#keyspace = keyspace;
     this.#clock = clock;
     this.#publisher = publisher;
@@ -109,30 +109,12 @@ export class StoreMaintenance {
   /** In a cluster of one member no older version can return, so tombstones are not needed. */
   #dropTombstones(): void {
     const { store } = this.#keyspace;
-    let left = PER_TASK.records;
-    while (left > 0) {
-      const next = store.accounts.tombstoneSlots.firstFrom(this.#slot);
-      const slot = next < 0 ? store.accounts.tombstoneSlots.firstFrom(0) : next;
-      if (slot < 0) return;
-      if (slot !== this.#slot) this.#hash = 0;
-      this.#slot = slot;
-      left -= this.#dropSomeTombstones(left);
-      if (this.#hash === 0) this.#slot++;
+    for (let left = PER_TASK.records; left > 0 && store.accounts.tombstoneCount > 0;) {
+      const found = this.#tombstones.step(left, () => true);
+      if (found === undefined) continue;
+      const { slot, keys, examined } = found;
+      for (const key of keys) if (!store.fieldMaps.mayOutlive(slot, key)) store.remove(slot, store.hashOf(key), key);
+      left -= examined;
     }
-  }
-
-  /** Scans part of the current slot, leaving `#hash` 0 at its end. @returns the number of records examined. */
-  #dropSomeTombstones(limit: number): number {
-    const { store } = this.#keyspace;
-    const dead: { hash: number; key: Buffer }[] = [];
-    let visited = 0;
-    const next = store.scan(this.#slot, this.#hash, limit, (ref, hash) => {
-      visited++;
-      if (store.records.isTombstone(ref)) dead.push({ hash, key: store.records.keyOf(ref) });
-    });
-    for (const { hash, key } of dead)
-      if (!store.fieldMaps.mayOutlive(this.#slot, key)) store.remove(this.#slot, hash, key);
-    this.#hash = Math.max(0, next);
-    return visited;
   }
 }

@@ -1,5 +1,6 @@
 import { PER_TASK } from '../../lib/time-slices.ts';
 import { NEVER } from '../../storage/records/record.ts';
+import { TombstoneCursor } from '../../storage/tombstone-cursor.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { ReadCoordinator } from './read-coordinator.ts';
@@ -20,19 +21,18 @@ export class PrematurelyExpired {
   readonly #context: ReplicationContext;
   readonly #keyspace: Keyspace;
   readonly #reads: ReadCoordinator;
+  readonly #cursor: TombstoneCursor;
   #readsInFlight = 0;
   #isScanning = false;
   /** The latest expiry, in Unix ms, of the values found missing in the current or last scan, or dropped since. */
   #latestExpiryMs = NEVER;
-  /** The scan cursor. */
-  #slot = 0;
-  #hash = 0;
   #dueMs = 0;
 
   constructor(context: ReplicationContext, keyspace: Keyspace, reads: ReadCoordinator) {
     this.#context = context;
     this.#keyspace = keyspace;
     this.#reads = reads;
+    this.#cursor = new TombstoneCursor(keyspace.store);
   }
 
   tick(): void {
@@ -46,35 +46,19 @@ export class PrematurelyExpired {
       this.#latestExpiryMs = NEVER;
     }
     for (let left = PER_TASK.records; left > 0 && this.#readsInFlight < MAX_READS_IN_FLIGHT;) {
-      const slot = store.accounts.tombstoneSlots.firstFrom(this.#slot);
-      if (slot < 0) {
-        this.#slot = 0;
+      const found = this.#cursor.step(MAX_READS_IN_FLIGHT, ref => {
+        this.#latestExpiryMs = Math.max(this.#latestExpiryMs, store.records.expiryAtMs(ref));
+        return store.records.isPrematurelyExpired(ref, wallMs);
+      });
+      if (found === undefined) {
         this.#isScanning = false;
         this.#dueMs = clock.monotonicMs() + INTERVAL_MS;
         return;
       }
-      if (slot !== this.#slot) this.#hash = 0;
-      this.#slot = slot;
-      left -= this.#scanSome(wallMs);
+      const { slot, keys, examined } = found;
+      if (this.#keyspace.placement.ownsSlot(slot)) for (const key of keys) this.#read(slot, key);
+      left -= examined;
     }
-  }
-
-  /** @returns the number of records examined. */
-  #scanSome(wallMs: number): number {
-    const { store } = this.#keyspace;
-    const slot = this.#slot;
-    const lost: Buffer[] = [];
-    let visited = 0;
-    const next = store.scan(slot, this.#hash, MAX_READS_IN_FLIGHT, ref => {
-      visited++;
-      if (store.records.isTombstone(ref))
-        this.#latestExpiryMs = Math.max(this.#latestExpiryMs, store.records.expiryAtMs(ref));
-      if (store.records.isPrematurelyExpired(ref, wallMs)) lost.push(store.records.keyOf(ref));
-    });
-    this.#hash = Math.max(0, next);
-    if (next < 0) this.#slot++;
-    if (this.#keyspace.placement.ownsSlot(slot)) for (const key of lost) this.#read(slot, key);
-    return visited;
   }
 
   #read(slot: number, key: Buffer): void {

@@ -111,11 +111,7 @@ export class TombstoneScan {
 function slotGroupsOf(keyspace: Keyspace): SlotGroup[] {
   const { store, placement } = keyspace;
   const slotsOf = new Map<readonly Peer[], number[]>();
-  for (
-    let slot = store.accounts.tombstoneSlots.firstFrom(0);
-    slot >= 0;
-    slot = store.accounts.tombstoneSlots.firstFrom(slot + 1)
-  ) {
+  for (const slot of store.accounts.tombstoneSlots.toArray()) {
     const replicas = placement.replicasOf(slot);
     if (!replicas[0]!.isSelf) continue;
     slotsOf.getOrInsertComputed(replicas, () => []).push(slot);
