@@ -14,6 +14,7 @@ import type {
 import type { EngineHost, TransactionHost } from '../engine-host/engine-host.ts';
 import type { EngineGauges, ReplicationLag } from '../engine-host/engine-stats.ts';
 import type { EngineStorage, StoragePorts } from '../engine-host/engine-storage.ts';
+import { firstOperationId } from '../engine-host/operation-id.ts';
 import type { KeyspacePolicy } from '../engine-host/policy.ts';
 import { MessageType } from '../engine-host/wire/message-type.ts';
 import { RecordCodec } from '../engine-host/wire/record-codec.ts';
@@ -446,6 +447,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       ...host,
       ...epochFields(host.topology, host.members.peers),
       self: host.actors.intern(host.actor),
+      firstId: firstOperationId(host),
       here: host.self,
       keyspaces: this.keyspaces,
       unconfiguredKeyspaces: new Set(),

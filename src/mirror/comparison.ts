@@ -34,8 +34,7 @@ export class Comparison {
     this.#host = host;
     this.#gossip = gossip;
     this.#clock = clock;
-    const firstId = firstOperationId({ actors: host.actors, self: host.actors.intern(host.actor) });
-    this.#polls = new Polls({ clock, firstId });
+    this.#polls = new Polls({ clock, firstId: firstOperationId(host) });
   }
 
   /** Counts the slots whose keys, values or expiries differ between members. */

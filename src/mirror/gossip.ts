@@ -101,7 +101,7 @@ export class Gossip {
     this.#lock = lock;
     this.#catchUp = new CatchUp(keyspace, host);
     this.setPeers(host.members.peers, host.topology);
-    this.#nextId = firstOperationId({ actors: host.actors, self: host.actors.intern(host.actor) });
+    this.#nextId = firstOperationId(host);
   }
 
   setPeers(peers: readonly Peer[], topology: Topology): void {

@@ -75,8 +75,7 @@ export class Stability implements Exchange {
     this.#gossip = gossip;
     this.#lock = lock;
     this.#peers = host.members.peers;
-    const firstId = firstOperationId({ actors: host.actors, self: host.actors.intern(host.actor) });
-    this.#polls = new Polls({ clock: lock.clock, firstId });
+    this.#polls = new Polls({ clock: lock.clock, firstId: firstOperationId(host) });
   }
 
   /**

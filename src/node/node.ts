@@ -166,7 +166,7 @@ export class Node implements NodeStatus {
     this.member = member;
     const { links } = member;
     const timeoutMs = options.replication.requestTimeoutMs;
-    const firstId = firstOperationId({ actors: this.#actors, self: this.#actors.intern(actor) });
+    const firstId = firstOperationId({ actors: this.#actors, actor });
     this.#held = new HeldMessages({
       clock: ports.clock,
       log: ports.log,

@@ -78,7 +78,7 @@ test('a deadline queue equals a list, while some operations wait much longer tha
 describe('Operation numbers', () => {
   it('start elsewhere at every restart, never at 0, which means that no response is wanted', () => {
     const actors = new Actors();
-    const first = (actor: string) => firstOperationId({ actors, self: actors.intern(actor) });
+    const first = (actor: string) => firstOperationId({ actors, actor });
     expect(first('n1.0000000000000001')).not.toBe(first('n1.0000000000000002'));
     for (let i = 0; i < 1000; i++) {
       const id = first(`n1.${i}`);

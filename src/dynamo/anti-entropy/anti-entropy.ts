@@ -1,6 +1,5 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import type { AntiEntropyAge } from '../../engine-host/engine-stats.ts';
-import { firstOperationId } from '../../engine-host/operation-id.ts';
 import { LONG_MESSAGE_BYTES } from '../../engine-host/wire/message-type.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { transferMs } from '../../lib/transfer-ms.ts';
@@ -99,7 +98,7 @@ export class AntiEntropy {
 
   constructor(context: ReplicationContext, options: AntiEntropyOptions, log: Log) {
     this.#context = context;
-    this.#nextRound = firstOperationId(context);
+    this.#nextRound = context.firstId;
     this.#options = options;
     this.#limits = new SyncRateLimits(context, options);
     this.responder = new SyncResponder(context, (peer, db) => this.#pairOf(peer, db), log);

@@ -1,7 +1,6 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { type PollPolicy, Polls } from '../../cluster/peers/polls.ts';
 import type { ConvergenceResult } from '../../engine/database.ts';
-import { firstOperationId } from '../../engine-host/operation-id.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
@@ -23,7 +22,7 @@ export class ConvergenceCheck {
 
   constructor(context: ReplicationContext) {
     this.#context = context;
-    this.#polls = new Polls({ clock: context.clock, firstId: firstOperationId(context) });
+    this.#polls = new Polls(context);
   }
 
   /** `done` is called once, possibly synchronously. */

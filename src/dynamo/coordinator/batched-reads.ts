@@ -1,7 +1,6 @@
 import { MIN_HEDGE_DELAY_MS } from '../../cluster/peers/latency.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
 import type { TentativeReader, TentativeReads } from '../../engine/database.ts';
-import { firstOperationId } from '../../engine-host/operation-id.ts';
 import { MessageType } from '../../engine-host/wire/message-type.ts';
 import { DeadlineQueue } from '../../lib/deadline-queue.ts';
 import type { ReplicaCount } from '../../lib/replica-count.ts';
@@ -58,7 +57,7 @@ export class BatchedReads {
 
   constructor(context: ReplicationContext) {
     this.#context = context;
-    this.#pending = new DeadlineQueue(firstOperationId(context));
+    this.#pending = new DeadlineQueue(context.firstId);
   }
 
   /** The number of reads in flight. */

@@ -1,7 +1,6 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { Polls } from '../../cluster/peers/polls.ts';
 import type { Call } from '../../commands/core/key-operation.ts';
-import { firstOperationId } from '../../engine-host/operation-id.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
@@ -44,7 +43,7 @@ export class FieldComparisons {
   constructor(context: ReplicationContext) {
     this.#context = context;
     this.ranges = new RangeComparisons(context);
-    this.#polls = new Polls({ clock: context.clock, firstId: firstOperationId(context) });
+    this.#polls = new Polls(context);
   }
 
   get size(): number {

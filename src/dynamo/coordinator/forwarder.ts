@@ -10,7 +10,6 @@ import {
   needsNoReplica,
   valueBytesOf,
 } from '../../commands/core/key-operation.ts';
-import { firstOperationId } from '../../engine-host/operation-id.ts';
 import { type Encoded, MessageType } from '../../engine-host/wire/message-type.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
 import { DeadlineQueue } from '../../lib/deadline-queue.ts';
@@ -97,7 +96,7 @@ export class Forwarder {
   constructor(context: ReplicationContext, coordinator: Coordinator, firstOwners: FirstOwners) {
     this.#firstOwners = firstOwners;
     this.#context = context;
-    this.#pending = new DeadlineQueue(firstOperationId(context));
+    this.#pending = new DeadlineQueue(context.firstId);
     this.#coordinator = coordinator;
   }
 

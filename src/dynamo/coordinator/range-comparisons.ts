@@ -1,6 +1,5 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { Polls } from '../../cluster/peers/polls.ts';
-import { firstOperationId } from '../../engine-host/operation-id.ts';
 import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { type FieldVersion, isSameDigest } from '../../records/crdt/field-buckets.ts';
@@ -36,7 +35,7 @@ export class RangeComparisons {
 
   constructor(context: ReplicationContext) {
     this.#context = context;
-    this.polls = new Polls({ clock: context.clock, firstId: firstOperationId(context) });
+    this.polls = new Polls(context);
   }
 
   /**

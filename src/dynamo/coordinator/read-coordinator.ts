@@ -1,7 +1,6 @@
 import { MIN_HEDGE_DELAY_MS } from '../../cluster/peers/latency.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
 import type { KeyOperation, ReadOperation } from '../../commands/core/key-operation.ts';
-import { firstOperationId } from '../../engine-host/operation-id.ts';
 import { MessageType } from '../../engine-host/wire/message-type.ts';
 import { DeadlineQueue } from '../../lib/deadline-queue.ts';
 import { fieldMapKeyOf } from '../../lib/field-key.ts';
@@ -77,7 +76,7 @@ export class ReadCoordinator {
     this.#repair = new ReadRepair(context, writes, (read, reason) => this.#readAgain(read, reason));
     this.comparisons = new FieldComparisons(context);
     this.batched = new BatchedReads(context);
-    this.#pending = new DeadlineQueue(firstOperationId(context));
+    this.#pending = new DeadlineQueue(context.firstId);
   }
 
   get pendingCount(): number {

@@ -1,6 +1,5 @@
 import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
-import { firstOperationId } from '../../engine-host/operation-id.ts';
 import { assert } from '../../lib/assert.ts';
 import { DeadlineQueue } from '../../lib/deadline-queue.ts';
 import type { ReplicaCount } from '../../lib/replica-count.ts';
@@ -69,7 +68,7 @@ export class WriteCoordinator {
     this.#replicator = replicator;
     this.#recent = new RecentWrites(context.self);
     this.#fallbacks = new SloppyQuorum(context);
-    this.#pending = new DeadlineQueue(firstOperationId(context));
+    this.#pending = new DeadlineQueue(context.firstId);
     this.#admission = new WriteAdmission(context, hints, this.#fallbacks, this.#pending);
   }
 

@@ -1,7 +1,6 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { CONFIRMATION_TIMEOUT_MS } from '../../engine-host/durability.ts';
 import type { HintBacklog } from '../../engine-host/engine-stats.ts';
-import { firstOperationId } from '../../engine-host/operation-id.ts';
 import { DeadlineQueue } from '../../lib/deadline-queue.ts';
 import { BACKGROUND_BYTES_PER_MS } from '../keyspace/large-values.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
@@ -80,7 +79,7 @@ export class HintReplay {
   constructor(context: ReplicationContext, hints: Hints, rate: number) {
     this.#context = context;
     this.#hints = hints;
-    this.#inFlight = new DeadlineQueue(firstOperationId(context));
+    this.#inFlight = new DeadlineQueue(context.firstId);
     this.#recordsPerMs = rate / 1000;
     const burst = Math.max(1, (rate * BURST_MS) / 1000);
     this.#tokens = new TokenBucket(rate, burst, 0, context.clock.monotonicMs());

@@ -39,6 +39,8 @@ export const ROUND_TRIPS_PER_STEP = 4;
 export interface ReplicationContext extends Omit<EngineHost, 'self' | 'topology' | 'members'> {
   /** The actor of this process. */
   readonly self: ActorIndex;
+  /** `firstOperationId` of this process. */
+  readonly firstId: number;
   /** This node as one of the peers. */
   readonly here: Peer;
   /** The current ring epoch, which every request carries. */

@@ -1,7 +1,6 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import { maxRoundTripMs, type Peer } from '../../cluster/peers/peer.ts';
 import { awaitReachable, Polls } from '../../cluster/peers/polls.ts';
-import { firstOperationId } from '../../engine-host/operation-id.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { OutcomeSink } from '../../storage/operations/outcome.ts';
 import { EVERY_SLOT } from '../../storage/records/slot-vector.ts';
@@ -34,7 +33,7 @@ export class VectorQueries {
   constructor(context: ReplicationContext, antiEntropy: AntiEntropy) {
     this.#context = context;
     this.#antiEntropy = antiEntropy;
-    this.#polls = new Polls({ clock: context.clock, firstId: firstOperationId(context) });
+    this.#polls = new Polls(context);
   }
 
   /** Runs a `WitnessSearch`. If it finds none within `session-timeout`, the sink gets `STALE`. */

@@ -2,7 +2,6 @@ import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { type PollPolicy, Polls } from '../../cluster/peers/polls.ts';
 import { CONFIRMATION_TIMEOUT_MS } from '../../engine-host/durability.ts';
-import { firstOperationId } from '../../engine-host/operation-id.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { BarrierReply, BarrierRequest } from '../wire/tombstone-messages.ts';
 
@@ -57,7 +56,7 @@ export class DeliveryBarrier {
   constructor(context: ReplicationContext, undelivered: Undelivered) {
     this.#context = context;
     this.#undelivered = undelivered;
-    this.#polls = new Polls({ clock: context.clock, firstId: firstOperationId(context) });
+    this.#polls = new Polls(context);
   }
 
   /** Calls `done` when a barrier that begins after this call completes or is aborted; never synchronously. */

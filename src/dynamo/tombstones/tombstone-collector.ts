@@ -1,7 +1,6 @@
 import { maxRoundTripMs, type Peer } from '../../cluster/peers/peer.ts';
 import { Polls } from '../../cluster/peers/polls.ts';
 import { CONFIRMATION_TIMEOUT_MS } from '../../engine-host/durability.ts';
-import { firstOperationId } from '../../engine-host/operation-id.ts';
 import { takesDeletion } from '../../engine-host/space-waits.ts';
 import { PER_TASK } from '../../lib/time-slices.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -77,7 +76,7 @@ export class TombstoneCollector {
     this.#localReplica = localReplica;
     this.#options = options;
     this.#scan = new TombstoneScan(context.keyspaces.values());
-    this.#polls = new Polls({ clock: context.clock, firstId: firstOperationId(context) });
+    this.#polls = new Polls(context);
     this.#dueMs = context.clock.monotonicMs() + options.intervalMs;
   }
 

@@ -1,6 +1,5 @@
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
-import { firstOperationId } from '../../engine-host/operation-id.ts';
 import { DeadlineQueue } from '../../lib/deadline-queue.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import { type OutcomeSink, WRITTEN } from '../../storage/operations/outcome.ts';
@@ -47,7 +46,7 @@ export class Flushes {
     this.#hints = hints;
     const respond = (keyspace: Keyspace): Reply => this.#localReply(keyspace);
     this.polls = new MemberPolls(context, { request: LatestStampRequest, response: LatestStampReply, respond });
-    this.#pending = new DeadlineQueue(firstOperationId(context));
+    this.#pending = new DeadlineQueue(context.firstId);
   }
 
   flush(keyspace: Keyspace, sink: OutcomeSink): void {

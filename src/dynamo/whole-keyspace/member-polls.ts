@@ -1,6 +1,5 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { Polls } from '../../cluster/peers/polls.ts';
-import { firstOperationId } from '../../engine-host/operation-id.ts';
 import { isLocalLevel, type ReplicaCount } from '../../lib/replica-count.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
@@ -44,7 +43,7 @@ export class MemberPolls<Query, Reply> {
   constructor(context: ReplicationContext, kind: PollKind<Query, Reply>) {
     this.kind = kind;
     this.#context = context;
-    this.#polls = new Polls({ clock: context.clock, firstId: firstOperationId(context) });
+    this.#polls = new Polls(context);
   }
 
   /** Calls `done` or `fail` once, possibly synchronously. */

@@ -18,8 +18,7 @@ function barrierOnDisk(minStamp = 9) {
   const context = {
     epoch: 1,
     here,
-    self: 1,
-    actors: { wordOf: () => 1 },
+    firstId: 1,
     peers: [here, peer],
     stamps: { last: 7, observe: () => {} },
     counters: { fences: 0 },
