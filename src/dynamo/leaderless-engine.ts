@@ -60,7 +60,6 @@ import { Flushes } from './whole-keyspace/flushes.ts';
 import { KeyCounter } from './whole-keyspace/key-counter.ts';
 import { KeyLister } from './whole-keyspace/key-lister.ts';
 import type { MemberPolls } from './whole-keyspace/member-polls.ts';
-import { BatchMessages } from './wire/batch-messages.ts';
 import { ForwardMessages } from './wire/forward-messages.ts';
 import { LayoutCodec } from './wire/layout.ts';
 import { ReplicaMessages } from './wire/replica-messages.ts';
@@ -452,7 +451,6 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       keyspaces: this.keyspaces,
       unconfiguredKeyspaces: new Set(),
       messages: new ReplicaMessages(records),
-      batchMessages: new BatchMessages(records),
       forwardMessages: new ForwardMessages(records),
       codec: new LayoutCodec(records),
       limits: options.replication,

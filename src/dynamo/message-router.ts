@@ -24,6 +24,7 @@ import type { KeyLister } from './whole-keyspace/key-lister.ts';
 import type { MemberPolls } from './whole-keyspace/member-polls.ts';
 import {
   BatchedReadReply,
+  decodeBatchedRead,
   decodeBatchedWrites,
   FORWARD_TYPES,
   PART_LENGTH_BYTES,
@@ -122,7 +123,7 @@ export class MessageRouter {
     antiEntropy,
     fallback,
   }: Receivers): void {
-    const { messages, batchMessages } = context;
+    const { messages, codec } = context;
     const { reads, writes } = coordinator;
     const [handlers, futureEpoch] = [this.#handlers, this.#futureEpoch];
     handlers[MessageType.replicate] = (from, input, message) => {
@@ -147,7 +148,8 @@ export class MessageRouter {
     handlers[MessageType.readReply] = (from, input) => reads.onReadReply(from, messages.decodeReadReply(input));
     handlers[MessageType.batchedWrites] = (from, input, batch) =>
       replica.acknowledgeTogether(from, () => this.#onBatchedWrites(from, input, batch));
-    handlers[MessageType.batchedRead] = (from, input) => replica.onBatchedRead(from, batchMessages.decodeRead(input));
+    handlers[MessageType.batchedRead] = (from, input) =>
+      replica.onBatchedRead(from, decodeBatchedRead(input, codec.records));
     for (const type of FORWARD_TYPES)
       handlers[type] = (from, input) => this.#receiveGroup(from, new Group().add(this.#decodeGrouped(type, input)!));
     this.#on(BatchedReadReply, (from, reply) => reads.batched.onReply(from, reply));

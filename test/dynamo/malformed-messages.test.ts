@@ -7,6 +7,7 @@ import {
   BatchedReadReply,
   BatchedReadWriter,
   BatchWriter,
+  decodeBatchedRead,
   decodeBatchedWrites,
   readStored,
   writeStored,
@@ -58,13 +59,13 @@ import { NEVER, type StoredRecord } from '../../src/storage/records/record.ts';
 import { LINK, u8 } from './wire.ts';
 
 type Decode = (input: ByteReader) => unknown;
-const { replica, joined, forward, layouts } = LINK;
+const { replica, forward, layouts } = LINK;
 const DECODERS: readonly (readonly [string, Decode])[] = [
   ['replicate', input => replica.into.decodeReplicate(input)],
   ['replicated', input => replica.into.decodeReplicated(input)],
   ['read', input => replica.into.decodeRead(input)],
   ['read reply', input => replica.into.decodeReadReply(input)],
-  ['batched read', input => joined.into.decodeRead(input)],
+  ['batched read', input => decodeBatchedRead(input, layouts.into.records)],
   ['batched reply', input => layouts.into.decode(BatchedReadReply, input)],
   ['batched writes', decodeBatchedWrites],
   ['stored', readStored],
@@ -149,7 +150,7 @@ const samples = (): readonly Buffer[] => {
     () => replica.out.encodeRead(1, 1, 1, KEY, VERSION),
     () => replica.out.encodeReadReply({ id: 1, rebuilding: true, status: 'record', record: RECORD }),
     () => {
-      const writer = new BatchedReadWriter(joined.out.records);
+      const writer = new BatchedReadWriter(layouts.out.records);
       writer.begin(1, 1, 1);
       writer.add(KEY, VERSION);
       return writer.end();

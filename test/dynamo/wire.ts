@@ -2,7 +2,6 @@ import * as fc from 'fast-check';
 import { Actors } from '../../src/cluster/clocks/actors.ts';
 import { MAX_STAMP } from '../../src/cluster/clocks/hybrid-clock.ts';
 import type { KeyOperation } from '../../src/commands/core/key-operation.ts';
-import { BatchMessages } from '../../src/dynamo/wire/batch-messages.ts';
 import { type Declined, ForwardMessages } from '../../src/dynamo/wire/forward-messages.ts';
 import { LayoutCodec } from '../../src/dynamo/wire/layout.ts';
 import { ReplicaMessages } from '../../src/dynamo/wire/replica-messages.ts';
@@ -26,7 +25,6 @@ function ends() {
   const indexThere = (actor: number) => there.intern(here.nameOf(actor));
   return {
     replica: { out: new ReplicaMessages(out), into: new ReplicaMessages(into) },
-    joined: { out: new BatchMessages(out), into: new BatchMessages(into) },
     forward: { out: new ForwardMessages(out), into: new ForwardMessages(into) },
     layouts: { out: new LayoutCodec(out), into: new LayoutCodec(into) },
     indexThere,

@@ -112,7 +112,7 @@ export class BatchedReads {
     if (peer === undefined) return undefined;
     let next = this.#next.get(peer);
     if (next === undefined) {
-      next = { peer, writer: new BatchedReadWriter(this.#context.batchMessages.records), id: 0, batch: undefined };
+      next = { peer, writer: new BatchedReadWriter(this.#context.codec.records), id: 0, batch: undefined };
       this.#next.set(peer, next);
     }
     const isFull = next.batch?.reads.length === MAX_READS || next.writer.byteLength >= MAX_BYTES;

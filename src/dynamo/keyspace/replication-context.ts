@@ -6,7 +6,6 @@ import { isFieldKey, isFieldMapKey } from '../../lib/field-key.ts';
 import { type MergeOutcome, NO_RECORD, type RecordStore } from '../../storage/record-store.ts';
 import type { StoredRecord } from '../../storage/records/record.ts';
 import { stampOf, versionOf } from '../../storage/records/versions.ts';
-import type { BatchMessages } from '../wire/batch-messages.ts';
 import type { ForwardMessages } from '../wire/forward-messages.ts';
 import type { LayoutCodec } from '../wire/layout.ts';
 import type { ReplicaMessages } from '../wire/replica-messages.ts';
@@ -54,7 +53,6 @@ export interface ReplicationContext extends Omit<EngineHost, 'self' | 'topology'
   readonly unconfiguredKeyspaces: Set<number>;
   /** The codecs of the frequent messages. Each has scratch memory of its own. */
   readonly messages: ReplicaMessages;
-  readonly batchMessages: BatchMessages;
   readonly forwardMessages: ForwardMessages;
   /** The codec of all other messages, which have a layout. */
   readonly codec: LayoutCodec;

@@ -65,26 +65,18 @@ export class BatchedReadWriter {
   }
 }
 
-/** Decodes batched reads, starting after the type byte. */
-export class BatchMessages {
-  readonly records: RecordCodec;
-
-  constructor(records: RecordCodec) {
-    this.records = records;
-  }
-
-  decodeRead(input: ByteReader): BatchedRead {
-    const id = readNatural(input, 'an operation number');
-    const epoch = input.u32();
-    const db = input.u8();
-    const keys: ReadVersion[] = [];
-    do {
-      const key = input.bytes();
-      const version = this.records.readDots(input);
-      keys.push(version === undefined ? { key, version, fields: [input.u32(), input.u32()] } : { key, version });
-    } while (input.remaining > 0);
-    return { id, epoch, db, keys };
-  }
+/** Starts after the type byte. */
+export function decodeBatchedRead(input: ByteReader, records: RecordCodec): BatchedRead {
+  const id = readNatural(input, 'an operation number');
+  const epoch = input.u32();
+  const db = input.u8();
+  const keys: ReadVersion[] = [];
+  do {
+    const key = input.bytes();
+    const version = records.readDots(input);
+    keys.push(version === undefined ? { key, version, fields: [input.u32(), input.u32()] } : { key, version });
+  } while (input.remaining > 0);
+  return { id, epoch, db, keys };
 }
 
 /** Builds a message of parts in its own buffer, because other messages are encoded meanwhile. */

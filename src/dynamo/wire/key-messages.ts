@@ -1,8 +1,8 @@
-import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import { readNatural } from '../../engine-host/wire/checked-reads.ts';
 import {
   boolean,
   concat,
+  dot,
   type Field,
   last,
   natural,
@@ -104,11 +104,6 @@ export function emptyCounts(): SlotCounts {
     incomplete: new Uint8Array(SLOT_COUNT),
   };
 }
-
-const dot: Field<Dot> = {
-  write: ({ out, records }, value) => records.writeDot(out, value.actor, value.stamp),
-  read: (input, records) => records.readDot(input),
-};
 
 /** Requests a member's latest timestamp. A flush must be timestamped above all earlier writes. */
 export const LatestStampRequest = layout(MessageType.latestStamp, struct({ id: natural, epoch: u32, db: u8 }));

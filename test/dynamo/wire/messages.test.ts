@@ -5,6 +5,7 @@ import {
   BatchedReadReply,
   BatchedReadWriter,
   BatchWriter,
+  decodeBatchedRead,
   readStored,
   writeStored,
 } from '../../../src/dynamo/wire/batch-messages.ts';
@@ -108,7 +109,7 @@ describe('A message is decoded as it was encoded:', () => {
         fc.array(aRead, { minLength: 1, maxLength: 9 }),
         positions,
         (id, epoch, db, keys, others) => {
-          const { out, into } = LINK.joined;
+          const { out, into } = LINK.layouts;
           const writer = new BatchedReadWriter(out.records);
           writer.begin(id, epoch, db);
           for (const { key, version } of keys) writer.add(key, version);
@@ -116,7 +117,7 @@ describe('A message is decoded as it was encoded:', () => {
             key,
             version: { dot: LINK.movedDot(dot), expiryDot: LINK.movedDot(expiryDot) },
           }));
-          expect(into.decodeRead(onTheWire(writer.end()))).toEqual({ id, epoch, db, keys: moved });
+          expect(decodeBatchedRead(onTheWire(writer.end()), into.records)).toEqual({ id, epoch, db, keys: moved });
           const reply = onTheWire(LINK.layouts.out.encode(BatchedReadReply, { id, others }));
           expect(LINK.layouts.into.decode(BatchedReadReply, reply)).toEqual({ id, others });
         },
