@@ -1,7 +1,7 @@
 import type { Actors } from '../cluster/clocks/actors.ts';
-import { ByteReader } from '../lib/byte-reader.ts';
+import { ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';
-import type { Disk } from '../lib/ports/disk.ts';
+import type { Disk, DiskEntry, KeyRange } from '../lib/ports/disk.ts';
 import type { DiskTable } from '../lib/ports/disk-tables.ts';
 import { MAX_INLINE_VALUE } from '../storage/hash-table/record-layout.ts';
 import type { RecordJournal } from '../storage/observers.ts';
@@ -101,6 +101,19 @@ export class RecordTable implements RecordJournal {
 /** Above every slot number. */
 const END_OF_SLOTS = 0xffff;
 const NO_KEY = new Uint8Array(0);
+
+/** Like `Disk.scan`, but an entry that cannot be decoded counts as damaged too. */
+export function scanDecoding(disk: Disk, range: KeyRange, { entry, damaged, end }: Parameters<Disk['scan']>[2]): void {
+  const decode = (found: DiskEntry): void => {
+    try {
+      entry(found);
+    } catch (error) {
+      if (!(error instanceof MalformedMessageError)) throw error;
+      damaged(found.key);
+    }
+  };
+  disk.scan(...range, { entry: decode, damaged, end });
+}
 
 /** Decodes the entries of `RecordTable`. */
 export class RecordReader {

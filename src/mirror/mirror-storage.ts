@@ -1,9 +1,9 @@
 import { BufferedChanges } from '../engine-host/buffered-changes.ts';
 import type { EngineHost } from '../engine-host/engine-host.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../engine-host/engine-storage.ts';
-import { RecordReader, RecordTable } from '../engine-host/record-table.ts';
+import { RecordReader, RecordTable, scanDecoding } from '../engine-host/record-table.ts';
 import { RecordCodec } from '../engine-host/wire/record-codec.ts';
-import { MalformedMessageError, readerOf } from '../lib/byte-reader.ts';
+import { readerOf } from '../lib/byte-reader.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';
 import type { Disk, DiskFailure, KeyRange } from '../lib/ports/disk.ts';
 import { DiskTable } from '../lib/ports/disk-tables.ts';
@@ -196,23 +196,17 @@ export class MirrorStorage implements EngineStorage {
     const { db } = keyspace.policy;
     const reader = new RecordReader(actors);
     const former = actor === undefined ? undefined : actors.intern(actor);
-    const drop = (key: Uint8Array): void => void found.damaged.push(Uint8Array.from(key));
-    disk.scan(...rangeOf(DiskTable.mirrorRecord, db), {
-      entry: ({ bytes, keyAt, valueAt, end, key: diskKey }) => {
-        try {
-          const { key } = reader.key(bytes, keyAt, valueAt);
-          const change: Change = { key, record: reader.recordToStore(bytes, valueAt, end) };
-          // A partial replica has made no writes. It has only fetched some, perhaps older ones of its own.
-          for (const { actor, stamp } of coverage === 'partial' ? [] : dotsOf(change.record))
-            if (former === undefined || actor === former) summary.raise(actor, stamp);
-          keyspace.load(change);
-          found.records++;
-        } catch (error) {
-          if (!(error instanceof MalformedMessageError)) throw error;
-          drop(diskKey);
-        }
+    scanDecoding(disk, rangeOf(DiskTable.mirrorRecord, db), {
+      entry: ({ bytes, keyAt, valueAt, end }) => {
+        const { key } = reader.key(bytes, keyAt, valueAt);
+        const change: Change = { key, record: reader.recordToStore(bytes, valueAt, end) };
+        // A partial replica has made no writes. It has only fetched some, perhaps older ones of its own.
+        for (const { actor, stamp } of coverage === 'partial' ? [] : dotsOf(change.record))
+          if (former === undefined || actor === former) summary.raise(actor, stamp);
+        keyspace.load(change);
+        found.records++;
       },
-      damaged: drop,
+      damaged: key => void found.damaged.push(Uint8Array.from(key)),
       end: failure => {
         if (failure !== undefined) return done(failure);
         if (found.damaged.length === 0) keyspace.restore({ coverage, summary, progress });

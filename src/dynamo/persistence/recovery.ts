@@ -1,11 +1,11 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import type { Recovered } from '../../engine-host/engine-storage.ts';
-import { RecordReader, RecordTable } from '../../engine-host/record-table.ts';
+import { RecordReader, RecordTable, scanDecoding } from '../../engine-host/record-table.ts';
 import { RecordCodec } from '../../engine-host/wire/record-codec.ts';
-import { MalformedMessageError } from '../../lib/byte-reader.ts';
 import type { Disk, DiskEntry, DiskFailure } from '../../lib/ports/disk.ts';
 import { DiskTable } from '../../lib/ports/disk-tables.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
+import { rangeOf } from '../../lib/rewrite.ts';
 import { stampOf } from '../../storage/records/versions.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
@@ -44,26 +44,32 @@ export class Recovery {
 
   /** @param done gets the reason if the disk could not be read. */
   run(done: (failure: DiskFailure | undefined, recovered: Recovered) => void): void {
-    const steps = [
-      { table: DiskTable.flush, restore: (found: DiskEntry) => this.#restoreFlush(found) },
-      { table: DiskTable.record, restore: (found: DiskEntry) => this.#restoreRecord(found) },
+    const tables: readonly (readonly [table: number, restore: (found: DiskEntry) => void])[] = [
+      [DiskTable.flush, found => this.#restoreFlush(found)],
+      [DiskTable.record, found => this.#restoreRecord(found, false)],
       // Hints come before fallback records, which create their hints again; the old ones are deleted here.
-      { table: DiskTable.hint, restore: (found: DiskEntry) => this.#restoreHint(found) },
-      { table: DiskTable.fallbackRecord, restore: (found: DiskEntry) => this.#restoreFallbackRecord(found) },
-      { table: DiskTable.conflict, restore: (found: DiskEntry) => this.#restoreConflict(found) },
+      [DiskTable.hint, found => this.#restoreHint(found)],
+      [DiskTable.fallbackRecord, found => this.#restoreRecord(found, true)],
+      [DiskTable.conflict, found => this.#restoreConflict(found)],
     ];
-    const next = (i: number): void => {
-      const step = steps[i];
-      if (step === undefined) {
-        this.#deleteObsolete();
-        return done(undefined, { records: this.#records, damaged: this.#damaged });
-      }
-      this.#scan(step.table, step.restore, failure => {
-        if (failure === undefined) next(i + 1);
-        else done(failure, { records: this.#records, damaged: this.#damaged });
-      });
+    const damaged = (key: Uint8Array): void => {
+      this.#damaged++;
+      this.#onDamage();
+      this.#disk.delete(key);
     };
-    next(0);
+    const scanFrom = (index: number, failure?: DiskFailure): void => {
+      if (failure === undefined && index < tables.length) {
+        const [table, entry] = tables[index]!;
+        return scanDecoding(this.#disk, rangeOf(table), {
+          entry,
+          damaged,
+          end: failure => scanFrom(index + 1, failure),
+        });
+      }
+      if (failure === undefined) this.#deleteObsolete();
+      done(failure, { records: this.#records, damaged: this.#damaged });
+    };
+    scanFrom(0);
   }
 
   /**
@@ -78,45 +84,13 @@ export class Recovery {
     }
   }
 
-  #scan(table: number, restore: (found: DiskEntry) => void, end: (failure: DiskFailure | undefined) => void): void {
-    const drop = (key: Uint8Array): void => {
-      this.#damaged++;
-      this.#onDamage();
-      this.#disk.delete(key);
-    };
-    this.#disk.scan(Uint8Array.of(table), Uint8Array.of(table + 1), {
-      entry: found => {
-        try {
-          restore(found);
-        } catch (error) {
-          if (!(error instanceof MalformedMessageError)) throw error;
-          drop(found.key);
-        }
-      },
-      damaged: drop,
-      end,
-    });
-  }
-
   #restoreFlush({ key, value }: DiskEntry): void {
     const { db, flush } = readFlush(this.#codec, key, value);
     this.#context.stamps.observe(flush.stamp);
     this.#context.keyspaces.get(db)?.flush(flush);
   }
 
-  #restoreRecord(found: DiskEntry): void {
-    const { db, slot, key } = this.#reader.key(found.bytes, found.keyAt, found.valueAt);
-    const keyspace = this.#context.keyspaces.get(db);
-    if (keyspace === undefined) return void this.#context.unconfiguredKeyspaces.add(db);
-    if (!keyspace.durability.isOnDisk) return;
-    const record = this.#reader.recordToStore(found.bytes, found.valueAt, found.end);
-    this.#context.stamps.observe(stampOf(record));
-    keyspace.store.merge(slot, keyspace.store.hashOf(key), key, record);
-    keyspace.vectors.repaired(slot);
-    this.#records++;
-  }
-
-  #restoreFallbackRecord(found: DiskEntry): void {
+  #restoreRecord(found: DiskEntry, isFallback: boolean): void {
     const { db, slot, key } = this.#reader.key(found.bytes, found.keyAt, found.valueAt);
     const keyspace = this.#context.keyspaces.get(db);
     if (keyspace === undefined) return void this.#context.unconfiguredKeyspaces.add(db);
@@ -124,15 +98,16 @@ export class Recovery {
     const record = this.#reader.recordToStore(found.bytes, found.valueAt, found.end);
     this.#context.stamps.observe(stampOf(record));
     const hash = keyspace.store.hashOf(key);
-    if (!keyspace.placement.isWrittenHere(slot)) {
+    if (isFallback && !keyspace.placement.isWrittenHere(slot)) {
       keyspace.fallbackStore.merge(slot, hash, key, record);
       // The disk does not say which owners lack the record, so it is held for all of them. Merging is idempotent.
       const owners = keyspace.placement.writersOf(slot);
       return this.#hints.keep(keyspace, slot, hash, record.dot.stamp, owners);
     }
-    // This node became an owner of the slot, but stopped before it had moved the fallback record to its own records.
     keyspace.store.merge(slot, hash, key, record);
     keyspace.vectors.repaired(slot);
+    if (!isFallback) return void this.#records++;
+    // This node became an owner of the slot, but stopped before it had moved the fallback record to its own records.
     const merged = keyspace.store.records.read(keyspace.store.find(slot, hash, key));
     new RecordTable(this.#disk, DiskTable.record, db, this.#context.actors).recordStored(slot, key, merged);
     this.#disk.delete(found.key);
