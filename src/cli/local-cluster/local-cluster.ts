@@ -4,9 +4,9 @@ import { isWildcard } from '../../config/address.ts';
 import type { Config } from '../../config/config.ts';
 import type { Shell } from '../../io/process/shell.ts';
 import { onStopSignals } from '../../io/process/signals.ts';
+import { forEachLimit } from '../../lib/for-each-limit.ts';
 import { type BusAddress, formatAddress } from '../../lib/ports/outbox.ts';
 import { shellWord } from '../../node/console/shell-commands.ts';
-import { forEachLimited } from '../concurrency-limit.ts';
 import type { ChildNode, Exit } from './child-node.ts';
 import { cpuWarning, HOST } from './cluster-plan.ts';
 import { ReadinessPoller } from './readiness-poller.ts';
@@ -67,12 +67,14 @@ export class LocalCluster {
     if (warning !== undefined) this.#print(warning);
     void this.#awaitReady();
     const exits: Promise<void>[] = [];
-    await forEachLimited(this.#nodes, Math.max(MIN_STARTING, 2 * availableParallelism()), (node, index) => {
-      if (this.#stopping) return Promise.resolve();
+    const start = ([index, node]: readonly [number, ChildNode], next: () => void): void => {
+      if (this.#stopping) return next();
       const { listening, exited } = node.start();
       exits.push(exited.then(exit => this.#onExit(node, exit, index)));
-      return listening;
-    });
+      listening.then(next);
+    };
+    const limit = Math.max(MIN_STARTING, 2 * availableParallelism());
+    await new Promise<void>(resolve => forEachLimit([...this.#nodes.entries()], limit, start, resolve));
     await Promise.all(exits);
     return this.#status;
   }
