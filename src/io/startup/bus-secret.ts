@@ -17,7 +17,9 @@ import { Failure } from '../process/failure.ts';
 export async function busSecretOf(config: Config, isAlone = config.join.length === 0): Promise<string | undefined> {
   const given = config.clusterSecret || requirepassOf(config);
   if (given !== '') return given;
-  const users = await configuredUsers(config);
+  const found = await configuredUsers(config);
+  // An unusable ACL file is reported later.
+  const users: UsersByName = typeof found === 'string' ? new Map() : found;
   const [secret] = busSecretsOf(users.get(DEFAULT_USER));
   const { port, tlsPort, tls } = config;
   const needsCertificate =
@@ -34,12 +36,12 @@ function servesOnlyThisMachine({ redisConf, port, tlsPort, 'protected-mode': isP
   return redisConf === undefined && (isProtected || (port ?? tlsPort) === undefined);
 }
 
-/** An unusable ACL file is reported later. */
-async function configuredUsers(config: Config): Promise<UsersByName> {
+/** The users of the ACL file or the `user` directives, or why they are unusable. */
+export async function configuredUsers(config: Config): Promise<UsersByName | string> {
   const file = aclFileOf(config);
   if (file === undefined) return new Map();
+  // These load all commands, which otherwise happens while the disk is being opened.
   const { readUsers } = await import('../../node/users/configured-users.ts');
   const { TABLE } = await import('../../commands/execution/command-lookup.ts');
-  const users = readUsers(file, TABLE);
-  return typeof users === 'string' ? new Map() : users;
+  return readUsers(file, TABLE);
 }

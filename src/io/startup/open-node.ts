@@ -3,13 +3,12 @@ import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLoopback } from '../../config/address.ts';
 import type { Config } from '../../config/config.ts';
-import type { AclFile } from '../../lib/ports/acl-file.ts';
 import type { Log } from '../../lib/ports/log.ts';
-import { AclFileError, aclFileOf } from '../config/system-acl-file.ts';
+import { AclFileError } from '../config/system-acl-file.ts';
 import { requireXxhashAddon } from '../package/xxhash-addon.ts';
 import { memoryLimitBytes, setMemoryLimit } from '../process/memory-limit.ts';
 import { Certificates } from '../tls/certificates.ts';
-import { busSecretOf } from './bus-secret.ts';
+import { busSecretOf, configuredUsers } from './bus-secret.ts';
 import { DataDir } from './data-dir.ts';
 import { warnOfMemoryLimit } from './memory-warning.ts';
 import { fitToOpenFiles } from './open-files.ts';
@@ -30,9 +29,9 @@ export async function openNode(requested: Config, log: Log, redisFiles?: RedisFi
   setMemoryLimit(requested['memory-limit']);
   const config = fitToOpenFiles(await withBusSecret(requested), log);
   const certificates = config.tls && new Certificates(config.tls, log);
-  const aclFile = aclFileOf(config);
-  const isLockedByFile = aclFile !== undefined && (await locksDefaultUser(aclFile));
-  warnOfSecrets(config, isLockedByFile, log);
+  const users = await configuredUsers(config);
+  if (typeof users === 'string') throw new AclFileError(`aclfile ${Buffer.from(users, 'latin1')}`);
+  warnOfSecrets(config, users.get('default')?.admits([]) === false, log);
   warnOfPlainPorts(config, log);
   warnOfEphemeralName(config, log);
   warnOfMemoryLimit(config, memoryLimitBytes(), log);
@@ -46,16 +45,6 @@ async function withBusSecret(config: Config): Promise<Config> {
   const clusterSecret = await busSecretOf(config);
   if (clusterSecret !== undefined) return { ...config, clusterSecret };
   return { ...config, clusterSecret: randomUUID(), hasClusterSecret: true, isBusClosed: true };
-}
-
-/** Whether the ACL file requires clients to authenticate. @throws AclFileError if it is unusable. */
-async function locksDefaultUser(file: AclFile): Promise<boolean> {
-  // These load all commands, which otherwise happens while the disk is being opened.
-  const { readUsers } = await import('../../node/users/configured-users.ts');
-  const { TABLE } = await import('../../commands/execution/command-lookup.ts');
-  const users = readUsers(file, TABLE);
-  if (typeof users === 'string') throw new AclFileError(`aclfile ${Buffer.from(users, 'latin1')}`);
-  return users.get('default')?.admits([]) === false;
 }
 
 /**
