@@ -1,11 +1,10 @@
 import { flushCompileCache } from 'node:module';
 import type { Config } from '../config/config.ts';
-import { exitDespiteThread } from '../io/process/blocked-exit.ts';
 import { collectDeadBuffers } from '../io/process/dead-buffers.ts';
 import { Failure } from '../io/process/failure.ts';
 import { releaseMemoryWhenIdle } from '../io/process/idle-memory.ts';
 import { releaseMemoryUnderPressure } from '../io/process/memory-pressure.ts';
-import { optimizeEarly, restartProcess, tuneV8 } from '../io/process/process-tuning.ts';
+import { CAN_EXEC, optimizeEarly, restartProcess, tuneV8 } from '../io/process/process-tuning.ts';
 import { onStopSignals } from '../io/process/signals.ts';
 import { DataDirError } from '../io/startup/data-dir.ts';
 import { openNode, stopNode } from '../io/startup/open-node.ts';
@@ -98,4 +97,19 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
   if (failure !== undefined) throw failure;
   if (running.closeFailure !== undefined)
     throw new Failure(1, `the last changes are not on disk: ${running.closeFailure}`);
+}
+
+/**
+ * Node.js joins its threads at an exit, so one that hangs in a system call would keep the process alive. `execve` ends
+ * them, and unlike a signal keeps the status and works in PID 1. Exit listeners that are added later do not run then.
+ */
+function exitDespiteThread(mayBeBlocked: () => boolean): void {
+  if (!CAN_EXEC) return;
+  process.on('exit', status => {
+    if (mayBeBlocked())
+      process.execve?.(process.execPath, [process.execPath, '-e', `process.exit(${status})`], {
+        ...process.env,
+        NODE_OPTIONS: '',
+      });
+  });
 }

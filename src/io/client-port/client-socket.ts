@@ -10,7 +10,6 @@ import { RequestDecoder, SKIPPED } from '../../protocol/resp/request-decoder.ts'
 import type { RequestLimits } from '../../protocol/resp/request-limits.ts';
 import { receiveChunks } from '../shared-read-buffer.ts';
 import { CommandPipeline } from './command-pipeline.ts';
-import { ignoreWriteErrors } from './ignore-write-errors.ts';
 import { OutputLimiter } from './output-limit.ts';
 import { UnreadReplies } from './unread-replies.ts';
 
@@ -524,4 +523,23 @@ export class ClientSocketPump implements Sender, Reader {
 
 function endpoint(host: string | undefined, port: number | undefined): string {
   return host?.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+type Written = (error?: Error | null) => void;
+
+/**
+ * Keeps a socket readable after a write has failed, and discards that write. Node.js would close the socket, and lose
+ * the commands that a client has sent before it closed the connection. Reading then ends with the end of those commands.
+ */
+function ignoreWriteErrors(socket: Socket, onFailure: () => void): void {
+  const [write, writev] = [socket._write, socket._writev!];
+  const ignoring =
+    (done: Written): Written =>
+    error => {
+      const isGone = ['EPIPE', 'ECONNRESET'].includes((error as NodeJS.ErrnoException | undefined)?.code ?? '');
+      if (isGone) onFailure();
+      done(isGone ? undefined : error);
+    };
+  socket._write = (chunk, encoding, done) => write.call(socket, chunk, encoding, ignoring(done));
+  socket._writev = (chunks, done) => writev.call(socket, chunks, ignoring(done));
 }

@@ -1,15 +1,18 @@
+import { statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DatasetOffer } from '../../cluster/bootstrap/initial-dataset.ts';
 import { RingCache } from '../../cluster/ring/ring-cache.ts';
 import { isRetryable } from '../../cluster/ring-changes/requests.ts';
 import type { ServerKeyspace } from '../../commands/ports/keyspaces.ts';
 import type { Config } from '../../config/config.ts';
+import { keyspaceSettingsOf } from '../../config/keyspace-settings.ts';
 import type { Disk } from '../../lib/ports/disk.ts';
 import type { DumpFiles } from '../../lib/ports/dump-files.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import type { BusAddress } from '../../lib/ports/outbox.ts';
 import { Node } from '../../node/node.ts';
 import type { NodePorts } from '../../node/options/node-options.ts';
+import type { ConfigOrigin } from '../../node/settings/config-edits.ts';
 import { ScriptCompiler } from '../../scripting/compiled/script-compiler.ts';
 import { StrongKeyspace } from '../../strong/keyspace/strong-keyspace.ts';
 import type { Archiver } from '../archive/archiver.ts';
@@ -18,7 +21,6 @@ import { Bus, type BusEvents } from '../bus/bus.ts';
 import { BusGuard, type GuardedNode } from '../bus/bus-guard.ts';
 import { ClientBackpressure } from '../client-port/client-backpressure.ts';
 import { type ClientAddresses, ClientServer } from '../client-port/client-server.ts';
-import { configOriginOf } from '../config/config-origin.ts';
 import { ConfigRewriter } from '../config/config-rewriter.ts';
 import { LiveConfig } from '../config/live-config.ts';
 import { aclFileOf } from '../config/system-acl-file.ts';
@@ -483,4 +485,19 @@ async function repeatWhile(step: () => boolean, timeoutMs: number): Promise<bool
     await sleep(PREPARE_CHECK_MS);
   }
   return true;
+}
+
+/** Implements `NodePorts.configOrigin`. */
+function configOriginOf(config: Config): ConfigOrigin {
+  const { redisConf } = config;
+  return {
+    overridden: new Set([...(redisConf?.elsewhere ?? []), ...keyspaceSettingsOf(config).map(([name]) => name)]),
+    modifiedMs() {
+      try {
+        return redisConf?.file === undefined ? undefined : statSync(redisConf.file).mtimeMs;
+      } catch {
+        return undefined;
+      }
+    },
+  };
 }
