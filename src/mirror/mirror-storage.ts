@@ -225,8 +225,7 @@ export class MirrorStorage implements EngineStorage {
  *     key    table u8 · db u8
  *     value  coverage u8 · actor (u16 length, UTF-8) · summary vector · during a catch-up, its progress
  *
- * The coverage is an index into `COVERAGES`, and the last two are encoded as on the bus. Older versions ignore the
- * progress. Version 0.2.0 reads `damaged` as `partial`.
+ * The coverage is an index into `COVERAGES`, and the last two are encoded as on the bus.
  *
  * The vector is written after the records that it covers, and a crash loses only the last writes, so it never claims
  * too much. This process's own writes do not update it: recovery derives them from the records. Records

@@ -25,9 +25,9 @@ describe('A data directory', () => {
     nodes.kill('n1');
     const { entries } = nodes.drives.get('n1')!.store(STORE);
     for (const key of ['\x01\x01', '\x01\x05']) {
-      const { node, tokens, ...identity } = JSON.parse(Buffer.from(entries.get(key)!.value).toString());
-      expect([node, tokens]).toEqual(['n1', 256]);
-      const value = Buffer.from(JSON.stringify({ ...identity, name: node }));
+      const { tokens, ...identity } = JSON.parse(Buffer.from(entries.get(key)!.value).toString());
+      expect(tokens).toBe(256);
+      const value = Buffer.from(JSON.stringify(identity));
       entries.set(key, { value, isDamaged: false });
     }
     const again = nodes.add('n1', ALONE);
@@ -39,11 +39,18 @@ describe('A data directory', () => {
     expect(nodes.nodes.get('n2')!.cluster!.ring.tokensOf('n2')).toHaveLength(4_096);
   });
 
-  it('of a cluster with 256 tokens a member belongs to "a later version" for version 0.1.0, which reads only `name`', () => {
+  it.each(['node', 'owner'])('of version 0.8.0 may name its node in the field `%s`', field => {
     const nodes = alone();
     nodes.kill('n1');
-    const { value } = nodes.drives.get('n1')!.store(STORE).entries.get('\x01\x01')!;
-    expect(JSON.parse(Buffer.from(value).toString()).name).toBe('a later version');
+    const { entries } = nodes.drives.get('n1')!.store(STORE);
+    for (const key of ['\x01\x01', '\x01\x05']) {
+      const identity = JSON.parse(Buffer.from(entries.get(key)!.value).toString());
+      const value = Buffer.from(JSON.stringify({ ...identity, name: 'a later version', [field]: 'n1' }));
+      entries.set(key, { value, isDamaged: false });
+    }
+    const again = nodes.add('n1', ALONE);
+    nodes.advance(300);
+    expect([again.storage!.problem, again.cluster?.peers.length]).toEqual([undefined, 1]);
   });
 
   it('names its cluster twice, and is set aside if neither entry can be read', () => {

@@ -1,7 +1,6 @@
 import { z } from 'zod';
 import type { ProcessIncarnation } from '../../cluster/failure-detector/member.ts';
 import { FORMER_ACTORS } from '../../cluster/failure-detector/member-table.ts';
-import { DEFAULT_TOKENS } from '../../cluster/ring/tokens.ts';
 import type { ClusterIdentity } from '../../cluster/topology/topology.ts';
 import { parseCluster } from '../../cluster/topology/topology-wire.ts';
 import type { Completeness } from '../../engine-host/engine-storage.ts';
@@ -94,7 +93,6 @@ const ACTORS_KEY = Uint8Array.of(DiskTable.node, ACTORS);
 const BOOT_NUMBER_KEY = Uint8Array.of(DiskTable.node, BOOT_NUMBER);
 const LINEAGE_KEY = Uint8Array.of(DiskTable.node, LINEAGE);
 const NOTHING = new Uint8Array(0);
-/** Versions up to 0.2.0 read any non-empty value as `missing-tail`. */
 const COMPLETENESS_VALUES = {
   complete: NOTHING,
   'missing-tail': Uint8Array.of(1),
@@ -117,7 +115,7 @@ export class NodeTable {
   }
 
   putCluster(cluster: ClusterIdentity): void {
-    const identity = Buffer.from(JSON.stringify({ ...storedName(this.#name, cluster), ...cluster }));
+    const identity = Buffer.from(JSON.stringify({ name: this.#name, ...cluster }));
     this.#put(IDENTITY_KEY, identity);
     this.#put(IDENTITY_AGAIN_KEY, identity);
     this.#put(SPARE_IDENTITY[0], identity);
@@ -277,22 +275,12 @@ export function parseKeyspaces(value: Uint8Array): readonly StoredKeyspace[] | u
   return z.array(storedKeyspace).safeParse(parseJson(Buffer.from(value).toString())).data;
 }
 
-/** Decodes the value of `IDENTITY_KEY`. */
+/** Decodes the value of `IDENTITY_KEY`. Releases up to 0.8.0 may have a placeholder in `name`, and `owner` or `node`. */
 export function parseIdentity(value: Uint8Array): Pick<StoredNode, 'name' | 'cluster'> | undefined {
   const fields = wire.fieldsOf(parseJson(Buffer.from(value).toString()));
   const cluster = parseCluster(fields);
   const name = wire.name.safeParse(fields?.['owner'] ?? fields?.['node'] ?? fields?.['name']).data;
   return name !== undefined && cluster !== undefined ? { name, cluster } : undefined;
-}
-
-/**
- * Version 0.1.0 computes every ring with `DEFAULT_TOKENS`, so it must not open the directory of a cluster with another
- * token count. It reads only `name`, refuses to start, and reports that the directory is "that of a later version".
- * Versions up to 0.3.0 also read `node`, and must not open the directory of a cluster with a preset.
- */
-function storedName(name: NodeName, { tokens, preset }: ClusterIdentity): Readonly<Record<string, string>> {
-  if (preset !== undefined) return { name: 'a later version', owner: name };
-  return tokens === DEFAULT_TOKENS ? { name } : { name: 'a later version', node: name };
 }
 
 /** The entry exists only if the keyspace lacks at most its last writes. */
