@@ -14,18 +14,15 @@ import { shownLineOf } from './acl-file.ts';
 import { USER_CHANGES } from './setuser.ts';
 
 const ANY_USER_DEFAULTS = { ...ADMIN_DEFAULTS, flags: ['noscript', 'loading', 'stale'] } as const;
-const ALL_USERS_DEFAULTS = { ...ADMIN_DEFAULTS, arity: 2 } as const;
-
 const WHOAMI: ConnectionCommand = {
   ...ANY_USER_DEFAULTS,
   name: 'whoami',
-  arity: 2,
   summary: 'Return the username of this connection',
   run: ({ connection, reply }) => writeLatin1(reply, connection.user.name),
 };
 
 const USERS: ConnectionCommand<ClientsPort> = {
-  ...ALL_USERS_DEFAULTS,
+  ...ADMIN_DEFAULTS,
   name: 'users',
   summary: 'List all usernames',
   run: ({ reply, server }) =>
@@ -36,7 +33,7 @@ const USERS: ConnectionCommand<ClientsPort> = {
 };
 
 const LIST: ConnectionCommand<ClientsPort> = {
-  ...ALL_USERS_DEFAULTS,
+  ...ADMIN_DEFAULTS,
   name: 'list',
   summary: 'Show all users as lines of an aclfile',
   run: ({ reply, server }) => writeTexts(reply, server.users.all().map(shownLineOf)),
@@ -46,7 +43,6 @@ const GETUSER: ConnectionCommand<ClientsPort> = {
   ...ADMIN_DEFAULTS,
   name: 'getuser',
   usage: 'username',
-  arity: 3,
   summary: 'Show the password hashes and permissions of a user',
   run({ args, reply, server }) {
     const rules = server.users.get(parseName(args[2]!))?.rules;
@@ -77,7 +73,6 @@ const CAT: ConnectionCommand<ClientsPort> = {
   ...ANY_USER_DEFAULTS,
   name: 'cat',
   usage: '[categoryname]',
-  arity: -2,
   summary: 'List the ACL categories, or the commands in one',
   run({ args, reply, server }) {
     if (args.length > 3) return reply.errorBytes(wrongSubcommandCall(args));
@@ -95,7 +90,6 @@ const GENPASS: ConnectionCommand<ClientsPort> = {
   ...ANY_USER_DEFAULTS,
   name: 'genpass',
   usage: '[bits]',
-  arity: -2,
   summary: 'Generate a random password, by default of 256 bits',
   run({ args, reply, server }) {
     if (args.length > 3) return reply.errorBytes(wrongSubcommandCall(args));
@@ -113,7 +107,6 @@ const DRYRUN: ConnectionCommand<ClientsPort> = {
   ...ADMIN_DEFAULTS,
   name: 'dryrun',
   usage: 'username command [arg...]',
-  arity: -4,
   summary: 'Check whether a user may run a command in the selected database',
   run({ args, connection, reply, server: { users } }) {
     const user = users.get(parseName(args[2]!));
@@ -132,7 +125,6 @@ const LOG: ConnectionCommand<ClientsPort> = {
   ...ADMIN_DEFAULTS,
   name: 'log',
   usage: '[count|RESET]',
-  arity: -2,
   summary: "Show or clear this node's log of denied commands and logins",
   run({ args, reply, server }) {
     const { log } = server.users;

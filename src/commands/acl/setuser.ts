@@ -22,7 +22,6 @@ const SETUSER: ConnectionCommand<ClientsPort> = {
   ...CHANGE_DEFAULTS,
   name: 'setuser',
   usage: 'username [rule...]',
-  arity: -3,
   summary: 'Create or change a user on all nodes',
   run(context) {
     const { args, reply, server } = context;
@@ -43,7 +42,6 @@ const DELUSER: ConnectionCommand<ClientsPort> = {
   ...CHANGE_DEFAULTS,
   name: 'deluser',
   usage: 'username...',
-  arity: -3,
   summary: 'Delete users on all nodes, and disconnect their clients',
   run(context) {
     const { args, reply, server } = context;
@@ -58,17 +56,15 @@ const DELUSER: ConnectionCommand<ClientsPort> = {
   },
 };
 
-const FILE_DEFAULTS = { ...CHANGE_DEFAULTS, arity: 2 } as const;
-
 const LOAD: ConnectionCommand<ClientsPort> = {
-  ...FILE_DEFAULTS,
+  ...CHANGE_DEFAULTS,
   name: 'load',
   summary: 'Reload the aclfile on all nodes, discarding changes by SETUSER and DELUSER',
   run: context => replyWhenDone(context, (users, done) => users.load(done)),
 };
 
 const SAVE: ConnectionCommand<ClientsPort> = {
-  ...FILE_DEFAULTS,
+  ...CHANGE_DEFAULTS,
   name: 'save',
   summary: 'Write the users to the aclfile on all nodes',
   run: context => replyWhenDone(context, (users, done) => users.save(done)),

@@ -18,7 +18,6 @@ export const BITCOUNT: KeyCommand = {
   ...SEARCH_DEFAULTS,
   name: 'bitcount',
   usage: 'key [start end [BYTE|BIT]]',
-  arity: -2,
   summary: 'Count the 1 bits of a string or of a range of it',
   run: ({ args, keys }) =>
     keys.readInSlices(args[1]!, value => {
@@ -32,7 +31,6 @@ export const BITPOS: KeyCommand = {
   ...SEARCH_DEFAULTS,
   name: 'bitpos',
   usage: 'key bit [start [end [BYTE|BIT]]]',
-  arity: -3,
   summary: 'Return the position of the first 0 or 1 bit in a string',
   run({ args, keys, reply }) {
     const bit = parseInteger(args[2]!);

@@ -4,10 +4,8 @@ import type { DatasetContext } from '../core/context.ts';
 import { BITMAP_DEFAULTS, byteOfBit, stringAt } from './bitmap-command.ts';
 import { type BitFieldOperation, bytesWithField, parseBitFields, readField, resultOf } from './integer-fields.ts';
 
-const FIELDS_DEFAULTS = { ...BITMAP_DEFAULTS, arity: -2 } as const;
-
 export const BITFIELD: DatasetCommand = {
-  ...FIELDS_DEFAULTS,
+  ...BITMAP_DEFAULTS,
   name: 'bitfield',
   scope: 'dataset',
   usage:
@@ -62,7 +60,7 @@ function run(operation: BitFieldOperation, { args, keys, reply }: DatasetContext
 }
 
 export const BITFIELD_RO: KeyCommand = {
-  ...FIELDS_DEFAULTS,
+  ...BITMAP_DEFAULTS,
   name: 'bitfield_ro',
   scope: 'keys',
   usage: 'key [GET (encoding offset)]...',

@@ -24,7 +24,6 @@ export const BITOP: DatasetCommand = {
   name: 'bitop',
   scope: 'dataset',
   usage: '(AND|OR|XOR|NOT|DIFF|DIFF1|ANDOR|ONE) destkey key...',
-  arity: -4,
   flags: ['write', 'denyoom'],
   keys: FROM_SECOND,
   keyFlags: ['OW', 'update'],

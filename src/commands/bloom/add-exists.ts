@@ -68,7 +68,6 @@ const RESERVE: DatasetCommand = {
   ...BLOOM_WRITE,
   name: 'bf.reserve',
   usage: 'key error-rate capacity [EXPANSION expansion] [NONSCALING]',
-  arity: -4,
   complexity: 'O(N) where N is the capacity',
   summary: 'Create an empty Bloom filter',
   run: metered(function* (context, meter) {
@@ -98,7 +97,6 @@ const ADD: DatasetCommand = {
   ...BLOOM_WRITE,
   name: 'bf.add',
   usage: 'key item',
-  arity: 3,
   summary: 'Add an item to a Bloom filter',
   run: metered(function* (context, meter) {
     const [item] = itemsFrom(context, 2);
@@ -112,7 +110,6 @@ const MADD: DatasetCommand = {
   ...BLOOM_WRITE,
   name: 'bf.madd',
   usage: 'key item...',
-  arity: -3,
   summary: 'Add items to a Bloom filter',
   run: metered((context, meter) => addAll(context, meter, itemsFrom(context, 2), DEFAULT_CREATION)),
 };
@@ -121,7 +118,6 @@ const INSERT: DatasetCommand = {
   ...BLOOM_WRITE,
   name: 'bf.insert',
   usage: 'key [CAPACITY capacity] [ERROR error] [EXPANSION expansion] [NOCREATE] [NONSCALING] ITEMS item...',
-  arity: -4,
   summary: 'Add items to a Bloom filter, with the settings to create it',
   run: metered(function* (context, meter) {
     const { args } = context;
@@ -179,7 +175,6 @@ const EXISTS: DatasetCommand = {
   ...BLOOM_READ,
   name: 'bf.exists',
   usage: 'key item',
-  arity: 3,
   summary: 'Check whether a Bloom filter may contain an item',
   run: metered(checkAll),
 };
@@ -188,7 +183,6 @@ const MEXISTS: DatasetCommand = {
   ...BLOOM_READ,
   name: 'bf.mexists',
   usage: 'key item...',
-  arity: -3,
   summary: 'Check whether a Bloom filter may contain each item',
   run: metered(function* (context, meter) {
     context.reply.array(context.args.length - 2);

@@ -14,7 +14,6 @@ import { BLOOM_READ, BLOOM_WRITE, existingFilter } from './bloom-command.ts';
 const READS_HEADER = {
   ...BLOOM_READ,
   usage: 'key',
-  arity: 2,
   complexity: 'O(N) where N is the number of layers',
 } as const;
 
@@ -31,7 +30,6 @@ const INFO: DatasetCommand = {
   ...READS_HEADER,
   name: 'bf.info',
   usage: 'key [CAPACITY|SIZE|FILTERS|ITEMS|EXPANSION]',
-  arity: -2,
   summary: 'Describe a Bloom filter',
   run(context) {
     const { args, reply } = context;
@@ -79,7 +77,6 @@ const SCANDUMP: DatasetCommand = {
   ...BLOOM_READ,
   name: 'bf.scandump',
   usage: 'key cursor',
-  arity: 3,
   flags: ['readonly'],
   complexity: 'O(N) where N is the size of the reply',
   summary: 'Return the next part of a Bloom filter, for BF.LOADCHUNK',
@@ -98,7 +95,6 @@ const LOADCHUNK: DatasetCommand = {
   ...BLOOM_WRITE,
   name: 'bf.loadchunk',
   usage: 'key cursor data',
-  arity: 4,
   complexity: 'O(N) where N is the size of the data, or of the filter that it creates',
   summary: 'Restore a part of a Bloom filter from BF.SCANDUMP',
   run: metered(function* (context, meter) {

@@ -20,7 +20,6 @@ const ADDSLOTS: ClusterCommand = {
   ...SETUP_DEFAULTS,
   name: 'addslots',
   usage: 'slot...',
-  arity: -3,
   summary: 'Reply OK on a single node, which already has all slots',
   run: context => replyOutcome(context.reply, errorInSlots(context, slotsIn(context.args))),
 };
@@ -29,7 +28,6 @@ const ADDSLOTSRANGE: ClusterCommand = {
   ...SETUP_DEFAULTS,
   name: 'addslotsrange',
   usage: '(start-slot end-slot)...',
-  arity: -4,
   summary: 'Like ADDSLOTS, for ranges of slots',
   run(context) {
     const { args, reply } = context;
@@ -54,7 +52,6 @@ const MEET: ClusterCommand = {
   ...SETUP_DEFAULTS,
   name: 'meet',
   usage: 'ip port [cluster-bus-port]',
-  arity: -4,
   summary: 'Fail, and explain how nodes form a cluster',
   run: ({ reply }) => reply.error(USE_JOIN),
 };
@@ -62,7 +59,6 @@ const MEET: ClusterCommand = {
 const SAVECONFIG: ClusterCommand = {
   ...SETUP_DEFAULTS,
   name: 'saveconfig',
-  arity: 2,
   summary: 'Reply OK: a node with a data directory stores each change of the cluster',
   run: ({ reply }) => reply.ok(),
 };

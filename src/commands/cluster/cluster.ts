@@ -17,7 +17,6 @@ import { myselfOf, replicationOffsets, type SlotMap, slotMapOf } from './slot-ma
 const INFO: ClusterCommand = {
   ...CLUSTER_DEFAULTS,
   name: 'info',
-  arity: 2,
   summary: "Summarize the cluster's health, size and epoch",
   run(context) {
     const lines = Object.entries(clusterInfo(context)).map(([field, value]) => `${field}:${value}\r\n`);
@@ -68,7 +67,6 @@ function failedRanges({ server, connection: { db } }: ClusterContext): readonly 
 const MYID: ClusterCommand = {
   ...CLUSTER_DEFAULTS,
   name: 'myid',
-  arity: 2,
   summary: "Return this node's id in the CLUSTER commands",
   run: context => context.reply.bulkString(myselfOf(context).clusterNodeId),
 };
@@ -101,7 +99,6 @@ const SLOTS: ClusterCommand = {
   ...CLUSTER_DEFAULTS,
   name: 'slots',
   flags: ['loading', 'stale'],
-  arity: 2,
   summary: 'List the slot ranges and the nodes that serve them',
   run: withSlotMap(({ reply, server }, { ranges }) => writeSlots(reply, ranges, server.clusterView)),
 };
@@ -110,7 +107,6 @@ const SHARDS: ClusterCommand = {
   ...CLUSTER_DEFAULTS,
   name: 'shards',
   flags: ['loading', 'stale'],
-  arity: 2,
   summary: 'List the slots and their nodes, grouped into shards',
   run: withSlotMap((context, { ranges }) =>
     writeShards(context.reply, ranges, context.server.clusterView, replicationOffsets(context)),
@@ -120,7 +116,6 @@ const SHARDS: ClusterCommand = {
 const NODES: ClusterCommand = {
   ...CLUSTER_DEFAULTS,
   name: 'nodes',
-  arity: 2,
   summary: 'Describe the members and their slots, one on each line',
   run: withSlotMap((context, map) => {
     // This list always names the node itself, so a client would keep asking it for a map that no longer changes.
@@ -135,7 +130,6 @@ const REPLICAS: ClusterCommand = {
   flags: ['admin', 'stale'],
   logVersion: SINCE.clusterView,
   usage: 'node-id',
-  arity: 3,
   summary: "Describe a master's replicas, in the format of NODES",
   run: withSlotMap((context, { nodes, ranges }) => {
     const { args, reply } = context;
@@ -153,7 +147,6 @@ const KEYSLOT: ConnectionCommand = {
   ...CLUSTER_DEFAULTS,
   name: 'keyslot',
   usage: 'key',
-  arity: 3,
   summary: 'Compute which slot a key belongs to',
   run: ({ args, reply }) => reply.integer(slotOf(args[2]!)),
 };
@@ -191,7 +184,6 @@ const CLUSTER: Command = container(
 const ASKING = ifClusterEnabled({
   name: 'asking',
   scope: 'connection',
-  arity: 1,
   flags: ['fast'],
   categories: ['connection'],
   summary: 'Reply OK: no node redirects with ASK',
@@ -204,7 +196,6 @@ function readMode(name: 'readonly' | 'readwrite', summary: string): Command {
   return {
     name,
     scope: 'connection',
-    arity: 1,
     flags: ['loading', 'stale', 'fast'],
     categories: ['connection'],
     summary,

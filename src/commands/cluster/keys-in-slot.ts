@@ -13,7 +13,6 @@ export const COUNTKEYSINSLOT: ClusterCommand = {
   ...CLUSTER_DEFAULTS,
   name: 'countkeysinslot',
   usage: 'slot',
-  arity: 3,
   summary: 'Count the keys that this node stores in a slot',
   run(context) {
     const { args, connection, reply, server } = context;
@@ -29,7 +28,6 @@ export const GETKEYSINSLOT: ClusterCommand = {
   name: 'getkeysinslot',
   logVersion: SINCE.clusterView,
   usage: 'slot count',
-  arity: 4,
   isBarrier: true,
   summary: 'List keys of a slot',
   run(context) {

@@ -87,7 +87,6 @@ export const UNBLOCK: ConnectionCommand<ClientsPort> = {
   ...CLIENT_ADMIN_DEFAULTS,
   name: 'unblock',
   usage: 'client-id [TIMEOUT|ERROR]',
-  arity: -3,
   summary: 'Unblock a blocked client with a timeout or an error',
   run(context) {
     const { args, reply } = context;

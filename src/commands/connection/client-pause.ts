@@ -10,7 +10,6 @@ export const PAUSE: ConnectionCommand<ClientsPort> = {
   ...CLIENT_ADMIN_DEFAULTS,
   name: 'pause',
   usage: 'timeout [WRITE|ALL]',
-  arity: -3,
   summary: 'Pause all commands or only writes on this node for some milliseconds',
   run: pause,
 };
@@ -30,7 +29,6 @@ function pause({ args, reply, server }: CommandContext<ClientsPort>): void {
 export const UNPAUSE: ConnectionCommand<ClientsPort> = {
   ...CLIENT_ADMIN_DEFAULTS,
   name: 'unpause',
-  arity: 2,
   summary: 'End a CLIENT PAUSE early',
   run({ reply, server }) {
     server.resumeClients();

@@ -16,7 +16,6 @@ const TRACKING: ConnectionCommand<ClusterPort & ClientsPort> = {
   ...CLIENT_DEFAULTS,
   name: 'tracking',
   usage: '(ON|OFF) [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP]',
-  arity: -3,
   isBarrier: true,
   summary: 'Receive invalidations when keys that this connection has read change on any node',
   run: context => replyingErrors(context.reply, () => track(context)),
@@ -107,7 +106,6 @@ const CACHING: ConnectionCommand = {
   ...CLIENT_DEFAULTS,
   name: 'caching',
   usage: '(YES|NO)',
-  arity: 3,
   summary: 'Opt the next command in to tracking (OPTIN) or out of it (OPTOUT)',
   run({ args, connection: { tracking }, reply }) {
     const [answer, mode] = isKeyword(args[2]!, 'yes') ? ['YES', 'optin'] : ['NO', 'optout'];
@@ -128,7 +126,6 @@ const CACHING: ConnectionCommand = {
 const GETREDIR: ConnectionCommand = {
   ...CLIENT_DEFAULTS,
   name: 'getredir',
-  arity: 2,
   summary: "Return the id of the client that receives this connection's invalidations",
   run: ({ connection, reply }) => reply.integer(connection.tracking?.redirect ?? -1),
 };
@@ -136,7 +133,6 @@ const GETREDIR: ConnectionCommand = {
 const TRACKINGINFO: ConnectionCommand = {
   ...CLIENT_DEFAULTS,
   name: 'trackinginfo',
-  arity: 2,
   summary: 'Show how this connection tracks keys',
   run({ connection: { tracking }, reply }) {
     const flags = tracking === undefined ? ['off'] : flagsOf(tracking);

@@ -16,7 +16,6 @@ import { replyWithTexts } from './cluster-wide-replies.ts';
 const ID: ConnectionCommand = {
   ...CLIENT_DEFAULTS,
   name: 'id',
-  arity: 2,
   summary: 'Return the id of this connection',
   run: ({ connection, reply }) => reply.integer(connection.id),
 };
@@ -24,7 +23,6 @@ const ID: ConnectionCommand = {
 const GETNAME: ConnectionCommand = {
   ...CLIENT_DEFAULTS,
   name: 'getname',
-  arity: 2,
   summary: 'Return the name of this connection',
   run({ connection, reply }) {
     if (connection.name === '') reply.nullBulk();
@@ -36,7 +34,6 @@ const SETNAME: ConnectionCommand = {
   ...CLIENT_DEFAULTS,
   name: 'setname',
   usage: 'connection-name',
-  arity: 3,
   summary: 'Give this connection a name for CLIENT LIST',
   run({ args, connection, reply }) {
     const error = attributeError(CLIENT_NAMES, args[2]!);
@@ -51,7 +48,6 @@ const SETINFO: ConnectionCommand = {
   ...CLIENT_DEFAULTS,
   name: 'setinfo',
   usage: '(LIB-NAME libname|LIB-VER libver)',
-  arity: 4,
   summary: 'Record the name or version of the client library for CLIENT LIST',
   run({ args, connection, reply }) {
     const [, , attribute, value] = args as [Buffer, Buffer, Buffer, Buffer];
@@ -69,7 +65,6 @@ const SETINFO: ConnectionCommand = {
 const INFO: ConnectionCommand = {
   ...CLIENT_DEFAULTS,
   name: 'info',
-  arity: 2,
   summary: "Show this connection's line of CLIENT LIST",
   run: ({ connection, reply, server }) => reply.verbatim('txt', clientLine(connection, server.monotonicMs())),
 };
@@ -78,7 +73,6 @@ const LIST: ConnectionCommand<ClientsPort> = {
   ...CLIENT_ADMIN_DEFAULTS,
   name: 'list',
   usage: '[TYPE (NORMAL|MASTER|REPLICA|PUBSUB)|ID client-id...]',
-  arity: -2,
   summary: 'Describe the clients of all nodes, one on each line',
   run: list,
 };
@@ -127,7 +121,6 @@ function toggleCommand(name: string, field: 'noEvict' | 'noTouch', summary: stri
     ...CLIENT_DEFAULTS,
     name,
     usage: '(ON|OFF)',
-    arity: 3,
     summary,
     run({ args, connection, reply }) {
       const isOn = isKeyword(args[2]!, 'on');
@@ -142,7 +135,6 @@ const REPLY: ConnectionCommand = {
   ...CLIENT_DEFAULTS,
   name: 'reply',
   usage: '(ON|OFF|SKIP)',
-  arity: 3,
   summary: 'Turn replies off or on, or skip the next one',
   run(context) {
     const { args, connection } = context;

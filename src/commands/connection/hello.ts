@@ -24,7 +24,6 @@ export const HELLO: ConnectionCommand<ClientsPort> = {
   ...LOGIN_DEFAULTS,
   name: 'hello',
   usage: '[protover [AUTH username password] [SETNAME clientname]]',
-  arity: -1,
   summary: 'Select RESP2 or RESP3, optionally authenticate, and describe the server',
   run(context) {
     const { args, connection } = context;

@@ -14,7 +14,6 @@ const PING: PlainCommand = {
   logVersion: SINCE.genericCommands,
   scope: 'none',
   usage: '[message]',
-  arity: -1,
   flags: ['fast'],
   summary: 'Reply PONG, or with the argument',
   group: 'connection',
@@ -35,7 +34,6 @@ const ECHO: PlainCommand = {
   logVersion: SINCE.genericCommands,
   scope: 'none',
   usage: 'message',
-  arity: 2,
   flags: ['loading', 'stale', 'fast'],
   summary: 'Reply with the argument',
   group: 'connection',
@@ -46,7 +44,6 @@ const SELECT: Command = {
   name: 'select',
   scope: 'connection',
   usage: 'index',
-  arity: 2,
   flags: ['loading', 'stale', 'fast'],
   summary: 'Switch this connection to the database with this number',
   group: 'connection',
@@ -69,7 +66,6 @@ const AUTH: ConnectionCommand<ClientsPort> = {
   ...LOGIN_DEFAULTS,
   name: 'auth',
   usage: '[username] password',
-  arity: -2,
   summary: 'Authenticate as a named user or as the default user',
   run(context) {
     const { args, reply, server } = context;
@@ -99,7 +95,6 @@ const QUIT: ConnectionCommand = {
 const RESET: ConnectionCommand<ClientsPort> = {
   ...LOGIN_DEFAULTS,
   name: 'reset',
-  arity: 1,
   summary: 'Reset this connection to its initial state',
   run(context) {
     context.server.monitors.end(context.connection);

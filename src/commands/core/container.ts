@@ -50,7 +50,6 @@ export function helpCommand(name: string, group: string, help: readonly string[]
   return {
     ...own,
     scope: 'connection',
-    arity: 2,
     flags: ['loading', 'stale'],
     // As in Redis.
     ...(name === 'pubsub' && { categories: [] }),

@@ -3,6 +3,7 @@ import { FIRST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { isKeyEvent, type KeyEvent } from '../../types/dataset/key-events.ts';
 import type { Server } from '../ports/server.ts';
+import { arityOf } from '../syntax/argument-syntax.ts';
 import { CommandNames } from '../syntax/command-names.ts';
 import {
   type CommandFlag,
@@ -29,6 +30,7 @@ export class RegisteredCommand implements CommandSpec {
   readonly id: number;
   /** The name in errors and in `COMMAND`: `client|setname`. */
   readonly fullName: string;
+  readonly arity: number;
   readonly keys: KeyPositions;
   /** False if the key positions hold channels. */
   readonly hasKeys: boolean;
@@ -95,11 +97,12 @@ export class RegisteredCommand implements CommandSpec {
   readonly #maxArguments: number;
 
   constructor(definition: Command, nextId: () => number, container?: string) {
-    const { name, arity, keys = NO_KEYS, flags, scope } = definition;
+    const { name, usage = '', keys = NO_KEYS, flags, scope } = definition;
     const subcommands = scope === 'connection' ? definition.subcommands : undefined;
     this.definition = definition;
     this.id = nextId();
     this.fullName = container === undefined ? name : `${container}|${name}`;
+    this.arity = definition.arity ?? arityOf(usage, container === undefined ? 1 : 2);
     this.keys = keys;
     this.#keyCountAt = definition.keyCountAt;
     this.#needsTransaction = definition.needsTransaction;
@@ -141,8 +144,8 @@ export class RegisteredCommand implements CommandSpec {
     this.event = definition.event === null ? undefined : (definition.event ?? eventNamed(this.fullName));
     this.#run = handlerOnNode(definition, this.needsStrongError);
     this.#runOnReplica = handlerOnReplica(definition);
-    this.#minArguments = Math.abs(arity);
-    this.#maxArguments = arity < 0 ? Number.POSITIVE_INFINITY : arity;
+    this.#minArguments = Math.abs(this.arity);
+    this.#maxArguments = this.arity < 0 ? Number.POSITIVE_INFINITY : this.arity;
   }
 
   /** The name without the container's. */

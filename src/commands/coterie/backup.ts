@@ -17,7 +17,6 @@ export const BACKUP: ConnectionCommand<StoragePort> = {
   ...COTERIE_ADMIN_DEFAULTS,
   name: 'backup',
   usage: 'name [NODE node]',
-  arity: -3,
   formerly: { arity: 3 },
   flags: ['admin'],
   waitsForAll: true,

@@ -8,7 +8,6 @@ export const CONFLICTS: ConnectionCommand<ReplicationPort> = {
   ...COTERIE_DEFAULTS,
   name: 'conflicts',
   usage: 'key',
-  arity: 3,
   keys: SECOND_ARGUMENT,
   keyFlags: ['RO', 'access'],
   categories: ['read'],

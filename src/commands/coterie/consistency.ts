@@ -17,7 +17,6 @@ export const CONSISTENCY: ConnectionCommand<KeyspacesPort> = {
   ...COTERIE_DEFAULTS,
   name: 'consistency',
   usage: '[READ count] [WRITE count]',
-  arity: -2,
   summary: 'Show or set the read quorum (R) and the write quorum (W) of this connection',
   complexity: 'O(1)',
   run(context) {
@@ -69,7 +68,6 @@ export const SESSION: ConnectionCommand<ClusterPort> = {
   ...COTERIE_DEFAULTS,
   name: 'session',
   usage: '[token]',
-  arity: -2,
   waitsForAll: true,
   summary: "Return a token for this connection's session, or resume the session of a token",
   complexity: 'O(N) where N is the number of slots that the session has used since its last token',

@@ -34,7 +34,6 @@ const STANDALONE: ConnectionCommand = {
   ...COTERIE_DEFAULTS,
   name: 'standalone',
   logVersion: SINCE.clusterView,
-  arity: 2,
   summary: 'Show this connection the whole keyspace, and never redirect it',
   complexity: 'O(1)',
   run({ connection, reply }) {
@@ -48,7 +47,6 @@ const KILL_SCRIPT: ConnectionCommand<KillPorts> = {
   ...COTERIE_ADMIN_DEFAULTS,
   name: 'killscript',
   logVersion: SINCE.grants,
-  arity: 2,
   summary: 'Stop a long script or function even if it has written, and keep its writes so far',
   complexity: 'O(N) where N is the number of shards',
   run: context => killScripts(context, 'any'),
@@ -59,7 +57,6 @@ const yesOrNo = (value: boolean) => (value ? 'yes' : 'no');
 const NODES: ConnectionCommand<ClusterPort> = {
   ...COTERIE_DEFAULTS,
   name: 'nodes',
-  arity: 2,
   summary: 'List the members of the cluster as this node sees them',
   complexity: 'O(N) where N is the number of members',
   run: ({ connection, reply, server }) => {
@@ -130,7 +127,6 @@ const RING: ConnectionCommand<ClusterPort & KeyspacesPort> = {
   ...COTERIE_DEFAULTS,
   name: 'ring',
   usage: 'key',
-  arity: 3,
   keys: SECOND_ARGUMENT,
   keyFlags: ['RO'],
   summary: 'Show the slot of a key and its replicas in ring order',
@@ -162,7 +158,6 @@ const EXPLAIN: ConnectionCommand<ClusterPort & KeyspacesPort & ReplicationPort> 
   ...COTERIE_DEFAULTS,
   name: 'explain',
   usage: 'key',
-  arity: 3,
   keys: SECOND_ARGUMENT,
   keyFlags: ['RO'],
   summary: "Show each replica's version of a key",
@@ -199,7 +194,6 @@ const GROUPS: ConnectionCommand<ClusterPort & ReplicationPort> = {
   ...COTERIE_ADMIN_DEFAULTS,
   name: 'groups',
   usage: '[BOOTSTRAP db[/shard]|PLACEMENT [FORCE]]',
-  arity: -2,
   summary: 'List the Raft groups of the strong keyspaces, or bootstrap a new one',
   complexity: 'O(N) where N is the number of strong keyspaces',
   run: context => {
@@ -248,7 +242,6 @@ function bootstrapGroup({ args, connection, reply, server }: CommandContext<Clus
 const KEYSPACES: ConnectionCommand<KeyspacesPort> = {
   ...COTERIE_DEFAULTS,
   name: 'keyspaces',
-  arity: 2,
   summary: 'List the keyspaces with their policies and their usage on this node',
   complexity: 'O(N) where N is the number of keyspaces',
   run({ reply, server }) {

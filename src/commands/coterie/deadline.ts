@@ -15,7 +15,6 @@ export const DEADLINE: ConnectionCommand = {
   logVersion: SINCE.requestDeadlines,
   flags: ['loading', 'stale', 'no_auth', 'noscript'],
   usage: 'unix-time-milliseconds',
-  arity: 3,
   summary: "Refuse this connection's later writes unless they run by this time",
   complexity: 'O(1)',
   run({ args, connection, server, reply }) {

@@ -10,7 +10,6 @@ export const DEL_IF_FAILED: DatasetCommand = {
   scope: 'dataset',
   logVersion: SINCE.migration,
   usage: 'key',
-  arity: 3,
   flags: ['write', 'noscript', 'fast'],
   keys: SECOND_ARGUMENT,
   keyFlags: ['RM', 'delete'],

@@ -15,7 +15,6 @@ export const LINK: ConnectionCommand<ClusterPort> = {
   ...FAULT_INJECTION_DEFAULTS,
   name: 'link',
   usage: '(DOWN|UP) node node',
-  arity: 5,
   summary: 'Fault injection: cut the link between two nodes, or restore it',
   run: context => injectFault(context, context.args.slice(3)),
 };

@@ -33,7 +33,6 @@ const DELETE_FEED: ScriptCommand = {
   ...FEED_DEFAULTS,
   name: 'delfeed',
   usage: 'stream',
-  arity: 3,
   summary: 'Stop a change feed, and keep its stream',
   run: ({ args, feeds, reply }) => reply.integer(Number(feeds.delete(nameIn(args[2]!)))),
 };
@@ -41,7 +40,6 @@ const DELETE_FEED: ScriptCommand = {
 const LIST_FEEDS: ScriptCommand = {
   ...FEED_DEFAULTS,
   name: 'feeds',
-  arity: 2,
   flags: ['noscript'],
   summary: 'List the change feeds of the selected database',
   run({ feeds, reply }) {

@@ -15,7 +15,6 @@ export const NODE: ConnectionCommand<ClusterPort> = {
   ...COTERIE_ADMIN_DEFAULTS,
   name: 'node',
   usage: '(LEAVE|FORGET|DOWN|UP) [node]',
-  arity: -3,
   summary: 'Decommission a node, remove a dead one, or isolate one for fault injection',
   complexity: 'O(N) where N is the number of members',
   run(context) {

@@ -10,7 +10,6 @@ export const QUARANTINE: ConnectionCommand<ReplicationPort> = {
   ...COTERIE_ADMIN_DEFAULTS,
   name: 'quarantine',
   usage: '(LIST|CLEAR|DROP key)',
-  arity: -3,
   keys: THIRD_ARGUMENT,
   keyFlags: ['RW', 'delete'],
   summary: 'List or drop records that this node withholds because their timestamps are in the future',

@@ -16,7 +16,6 @@ export const REGION: ConnectionCommand<ClusterPort & ReplicationPort> = {
   name: 'region',
   logVersion: SINCE.regions,
   usage: 'FORGET region [region ...] [FORCE]',
-  arity: -4,
   summary: 'Remove all members of a dead region',
   complexity: 'O(N) where N is the number of members',
   run({ args, connection, reply, server }) {

@@ -13,7 +13,6 @@ export const SHARDS: ConnectionCommand<ReplicationPort> = {
   name: 'shards',
   logVersion: SINCE.shards,
   usage: 'db',
-  arity: 3,
   summary: 'Show the shards of a strong keyspace, and the progress of a resharding',
   complexity: 'O(N) where N is the number of shards',
   run({ args, reply, server }) {
@@ -42,7 +41,6 @@ export const RESHARD: ConnectionCommand<ReplicationPort> = {
   name: 'reshard',
   logVersion: SINCE.shards,
   usage: 'db shards',
-  arity: 4,
   summary: 'Start to divide a strong keyspace among this many shards',
   complexity: 'O(1). The slots move in the background',
   run({ args, connection, reply, server }) {

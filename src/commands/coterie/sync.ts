@@ -12,7 +12,6 @@ export const CONVERGED: ConnectionCommand<KeyspacesPort & ReplicationPort> = {
   ...COTERIE_DEFAULTS,
   name: 'converged',
   usage: '[db]',
-  arity: -2,
   summary: 'Count the slots whose replicas currently differ',
   complexity: 'O(N) where N is the number of members, one round trip',
   run: context =>
@@ -28,7 +27,6 @@ export const SYNC: ConnectionCommand<KeyspacesPort & ReplicationPort> = {
   ...COTERIE_DEFAULTS,
   name: 'sync',
   usage: '[db]',
-  arity: -2,
   summary: 'Run one round of anti-entropy between this node and every other replica now',
   complexity: 'O(N) where N is the number of records that differ',
   run: context =>

@@ -19,7 +19,6 @@ const GEOADD: DatasetCommand = {
   ...GEO_DEFAULTS,
   name: 'geoadd',
   usage: 'key [NX|XX] [CH] (longitude latitude member)...',
-  arity: -5,
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'update'],
   event: 'zadd',
@@ -46,7 +45,6 @@ const GEOPOS: DatasetCommand = {
   ...READ_DEFAULTS,
   name: 'geopos',
   usage: 'key [member]...',
-  arity: -2,
   summary: 'Return the coordinates of members',
   run: context =>
     replyPoints(context, point => (point === undefined ? context.reply.nullArray() : writePoint(context.reply, point))),
@@ -56,7 +54,6 @@ const GEOHASH: DatasetCommand = {
   ...READ_DEFAULTS,
   name: 'geohash',
   usage: 'key [member]...',
-  arity: -2,
   summary: 'Return the geohash strings of members',
   run: context =>
     replyPoints(context, point => {
@@ -77,7 +74,6 @@ const GEODIST: DatasetCommand = {
   ...READ_DEFAULTS,
   name: 'geodist',
   usage: 'key member1 member2 [M|KM|FT|MI]',
-  arity: -4,
   summary: 'Return the distance from one member to another',
   run({ args, keys, reply }) {
     if (args.length > 5) throw new CommandError(SYNTAX_ERROR);

@@ -12,7 +12,6 @@ const GEOSEARCH: DatasetCommand = {
   ...SEARCH_DEFAULTS,
   name: 'geosearch',
   usage: `key ${AREA} [ASC|DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]`,
-  arity: -7,
   summary: 'Find the members within a circle or a rectangle',
   run: context => searchArea(context, { area: 'options', mayStore: false }),
 };
@@ -21,7 +20,6 @@ const GEOSEARCHSTORE: DatasetCommand = {
   ...SEARCH_DEFAULTS,
   name: 'geosearchstore',
   usage: `destination source ${AREA} [ASC|DESC] [COUNT count [ANY]] [STOREDIST]`,
-  arity: -8,
   flags: ['write', 'denyoom'],
   keys: TWO_KEYS,
   keyFlags: ['OW', 'update'],
@@ -57,7 +55,6 @@ const GEORADIUS: DatasetCommand = {
   ...storing(6),
   name: 'georadius',
   usage: `${FROM_POINT} [STORE key] [STOREDIST key]`,
-  arity: -6,
   summary: 'Find or store the members within a radius of a point',
   run: context => searchArea(context, { area: 'point', mayStore: true }),
 };
@@ -66,7 +63,6 @@ const GEORADIUS_RO: DatasetCommand = {
   ...SEARCH_DEFAULTS,
   name: 'georadius_ro',
   usage: FROM_POINT,
-  arity: -6,
   summary: 'Find the members within a radius of a point',
   run: context => searchArea(context, { area: 'point', mayStore: false }),
 };
@@ -76,7 +72,6 @@ const GEORADIUSBYMEMBER: DatasetCommand = {
   ...storing(5),
   name: 'georadiusbymember',
   usage: `${FROM_MEMBER} [STORE key] [STOREDIST key]`,
-  arity: -5,
   summary: 'Find or store the members within a radius of another member',
   run: context => searchArea(context, { area: 'member', mayStore: true }),
 };
@@ -85,7 +80,6 @@ const GEORADIUSBYMEMBER_RO: DatasetCommand = {
   ...SEARCH_DEFAULTS,
   name: 'georadiusbymember_ro',
   usage: FROM_MEMBER,
-  arity: -5,
   summary: 'Find the members within a radius of another member',
   run: context => searchArea(context, { area: 'member', mayStore: false }),
 };

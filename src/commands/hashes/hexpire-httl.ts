@@ -23,7 +23,6 @@ export const FIELD_EXPIRY_DEFAULTS = {
   since: '7.4.0',
   complexity: 'O(N)',
   usage: 'key FIELDS numfields field...',
-  arity: -5,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'update'],
 } as const;
@@ -51,7 +50,6 @@ function expireCommand(name: string, unit: TimeUnit, time: string, summary: stri
     ...FIELD_EXPIRY_DEFAULTS,
     name,
     usage: `key ${time} [NX|XX|GT|LT] FIELDS numfields field...`,
-    arity: -6,
     event: 'hexpire',
     summary,
     run(context) {

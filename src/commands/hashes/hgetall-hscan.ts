@@ -9,7 +9,6 @@ import { liveSize, withLiveFields } from './live-fields.ts';
 const FIELDS_DEFAULTS = {
   ...HASH_DEFAULTS,
   usage: 'key',
-  arity: 2,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
 } as const;
@@ -35,7 +34,6 @@ const HRANDFIELD: DatasetCommand = {
   ...FIELDS_DEFAULTS,
   name: 'hrandfield',
   usage: 'key [count [WITHVALUES]]',
-  arity: -2,
   summary: 'Return random fields of a hash',
   run({ args, keys, reply }) {
     if (args.length === 2)
@@ -66,7 +64,6 @@ const HSCAN: DatasetCommand = {
   ...FIELDS_DEFAULTS,
   name: 'hscan',
   usage: 'key cursor [MATCH pattern] [COUNT count] [NOVALUES]',
-  arity: -3,
   summary: 'Iterate over a hash with a cursor',
   run: context =>
     scanCollection(

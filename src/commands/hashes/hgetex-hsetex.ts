@@ -78,7 +78,6 @@ const HSETEX: DatasetCommand = {
   name: 'hsetex',
   since: '8.0.0',
   usage: `key [FNX|FXX] [${TIMES}|KEEPTTL] FIELDS numfields (field value)...`,
-  arity: -6,
   flags: ['write', 'denyoom', 'fast'],
   summary: 'Set hash fields with an expiry, optionally only if all or none of them exist',
   run(context) {

@@ -11,7 +11,6 @@ import { HASH_DEFAULTS } from './hset-hget.ts';
 const NUMBER_DEFAULTS = {
   ...HASH_DEFAULTS,
   usage: 'key field increment',
-  arity: 4,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'access', 'update'],
 } as const;

@@ -30,7 +30,6 @@ const ARRAPPEND: DatasetCommand = {
   ...JSON_WRITE,
   name: 'json.arrappend',
   usage: 'key path value...',
-  arity: -4,
   summary: 'Append values to the arrays at a path',
   run: metered((context, meter) => insert(context, meter, undefined, context.args.slice(3))),
 };
@@ -39,7 +38,6 @@ const ARRINSERT: DatasetCommand = {
   ...JSON_WRITE,
   name: 'json.arrinsert',
   usage: 'key path index value...',
-  arity: -5,
   summary: 'Insert values into the arrays at a path',
   run: metered((context, meter) => insert(context, meter, integerOf(context.args[3]!), context.args.slice(4))),
 };
@@ -89,7 +87,6 @@ const ARRPOP: DatasetCommand = {
   ...JSON_REMOVE,
   name: 'json.arrpop',
   usage: 'key [FORMAT format] [path [index]]',
-  arity: -2,
   summary: 'Remove and return an element of each array at a path',
   run: metered((context, meter) => {
     const { args, reply } = context;
@@ -118,7 +115,6 @@ const ARRTRIM: DatasetCommand = {
   ...JSON_REMOVE,
   name: 'json.arrtrim',
   usage: 'key path start stop',
-  arity: 5,
   summary: 'Keep only a range of each array at a path',
   run: metered((context, meter) => {
     const { args } = context;
@@ -145,7 +141,6 @@ const ARRINDEX: DatasetCommand = {
   ...JSON_READ,
   name: 'json.arrindex',
   usage: 'key path value [start [stop]]',
-  arity: -4,
   summary: 'Find the first occurrence of a value in each array at a path',
   run: metered(function* (context, meter) {
     const { args, reply } = context;

@@ -13,7 +13,6 @@ const DEL: DatasetCommand = {
   ...JSON_REMOVE,
   name: 'json.del',
   usage: 'key [path]',
-  arity: -2,
   event: 'json.del',
   summary: 'Delete the values at a path',
   run: metered(function* ({ args, keys, reply }, meter) {
@@ -47,7 +46,6 @@ const CLEAR: DatasetCommand = {
   ...JSON_REMOVE,
   name: 'json.clear',
   usage: 'key [path]',
-  arity: -2,
   summary: 'Empty the arrays and objects at a path, and set its numbers to 0',
   run: metered(function* ({ args, keys, reply }, meter) {
     if (args.length > 3) throw new CommandError(wrongArity('json.clear'));

@@ -40,7 +40,6 @@ const GET: DatasetCommand = {
   ...JSON_READ,
   name: 'json.get',
   usage: 'key [INDENT indent] [NEWLINE newline] [SPACE space] [FORMAT format] [path...]',
-  arity: -2,
   summary: 'Return the values at one or more paths as JSON',
   run(context) {
     if (!replyFromOnlyChunk(context)) getInSlices(context);
@@ -152,7 +151,6 @@ const MGET: DatasetCommand = {
   ...JSON_READ,
   name: 'json.mget',
   usage: 'key... path',
-  arity: -3,
   keys: ALL_BUT_LAST,
   summary: 'Return the values at one path in several documents',
   run: metered(function* ({ args, keys, reply }, meter) {

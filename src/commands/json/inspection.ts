@@ -11,7 +11,6 @@ function inspecting(name: string, summary: string, begin: (reply: ReplyWriter) =
     ...JSON_READ,
     name,
     usage: 'key [path]',
-    arity: -2,
     summary,
     run: metered(function* (context, meter) {
       yield* inspect(context, meter, begin(context.reply));
@@ -78,7 +77,6 @@ const MEMORY: DatasetCommand = {
   ...JSON_READ,
   name: 'memory',
   usage: 'key [path]',
-  arity: -3,
   keys: SECOND_ARGUMENT,
   summary: 'Return the size in bytes of each value at a path',
   run: metered(function* ({ args, keys, reply }, meter) {

@@ -43,7 +43,6 @@ function arithmetic(name: string, summary: string, operation: Operation, units =
     ...JSON_WRITE,
     name,
     usage: 'key path value',
-    arity: 4,
     summary,
     run: metered(function* (context, meter) {
       const { args, reply } = context;
@@ -97,7 +96,6 @@ const TOGGLE: DatasetCommand = {
   ...JSON_WRITE,
   name: 'json.toggle',
   usage: 'key path',
-  arity: 3,
   summary: 'Negate the booleans at a path',
   run: metered((context, meter) => {
     const { args, reply } = context;
@@ -122,7 +120,6 @@ const STRAPPEND: DatasetCommand = {
   ...JSON_WRITE,
   name: 'json.strappend',
   usage: 'key [path] value',
-  arity: -3,
   summary: 'Append to the strings at a path',
   run: metered(function* (context, meter) {
     const { args } = context;

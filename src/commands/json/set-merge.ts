@@ -30,7 +30,6 @@ const SET: DatasetCommand = {
   ...JSON_WRITE,
   name: 'json.set',
   usage: 'key path value [NX|XX] [FPHA type]',
-  arity: -4,
   summary: 'Set the values at a path, or create a document',
   run: metered(function* ({ args, keys, reply }, meter) {
     const { condition, floatFormat } = parseSetOptions(args);
@@ -129,7 +128,6 @@ const MSET: DatasetCommand = {
   ...JSON_WRITE,
   name: 'json.mset',
   usage: '(key path value)...',
-  arity: -4,
   keys: { first: 1, last: -1, step: 3 },
   summary: 'Set values in several documents atomically',
   run: metered(function* ({ args, keys, reply }, meter) {
@@ -161,7 +159,6 @@ const MERGE: DatasetCommand = {
   ...JSON_WRITE,
   name: 'json.merge',
   usage: 'key path value',
-  arity: 4,
   summary: 'Apply a merge patch to the values at a path',
   run: metered(function* ({ args, keys, reply }, meter) {
     const path = pathIn(args[2], meter);

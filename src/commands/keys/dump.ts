@@ -37,7 +37,6 @@ export const DUMP: KeyCommand = {
   crdt: true,
   scope: 'keys',
   usage: 'key',
-  arity: 2,
   flags: ['readonly'],
   keys: FIRST_ARGUMENT,
   keyFlags: ['RO', 'access'],

@@ -23,7 +23,7 @@ const NO_EXPIRY = -1;
 const MAX_SKEW_MS = 86_400_000;
 
 const EXPIRY_DEFAULTS = { scope: 'keys', keys: FIRST_ARGUMENT, group: 'generic' } as const;
-const WRITE_DEFAULTS = { ...EXPIRY_DEFAULTS, arity: -3, flags: ['write', 'fast'], keyFlags: ['RW', 'update'] } as const;
+const WRITE_DEFAULTS = { ...EXPIRY_DEFAULTS, flags: ['write', 'fast'], keyFlags: ['RW', 'update'] } as const;
 
 /** Rounded as in Redis. */
 const toSeconds = (ms: number): number => Math.floor((ms + 500) / 1000);
@@ -33,7 +33,6 @@ function ttlCommand(name: string, { unitMs, isRelative }: TimeUnit, summary: str
     ...EXPIRY_DEFAULTS,
     name,
     usage: 'key',
-    arity: 2,
     flags: ['readonly', 'fast'],
     keyFlags: ['RO', 'access'],
     summary,
@@ -104,7 +103,6 @@ const PERSIST: KeyCommand = {
   ...WRITE_DEFAULTS,
   name: 'persist',
   usage: 'key',
-  arity: 2,
   summary: "Clear a key's TTL",
   run: ({ args, keys }) => keys.write(args[1]!, { kind: 'expire', atMs: NEVER, condition: 'expiring' }, replyApplied),
 };

@@ -29,7 +29,6 @@ const MEMORY_STATS: ConnectionCommand<KeyspacesPort & ProcessPort> = {
   name: 'stats',
   scope: 'connection',
   logVersion: SINCE.migration,
-  arity: 2,
   flags: [],
   summary: "Break down this node's memory usage",
   group: 'server',
@@ -65,7 +64,6 @@ const MEMORY_STATS: ConnectionCommand<KeyspacesPort & ProcessPort> = {
 
 const OBJECT_DEFAULTS = {
   scope: 'keys',
-  arity: 3,
   usage: 'key',
   flags: ['readonly'],
   keys: SECOND_ARGUMENT,
@@ -161,7 +159,6 @@ const USAGE: KeyCommand = {
   keyMiss: false,
   scope: 'keys',
   usage: 'key [SAMPLES count]',
-  arity: -3,
   flags: ['readonly'],
   keys: SECOND_ARGUMENT,
   keyFlags: ['RO'],

@@ -77,7 +77,6 @@ export const RESTORE: KeyCommand = {
   crdt: true,
   scope: 'keys',
   usage: 'key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]',
-  arity: -4,
   flags: ['write', 'denyoom'],
   keys: FIRST_ARGUMENT,
   keyFlags: ['OW', 'update'],

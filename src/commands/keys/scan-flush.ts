@@ -28,7 +28,6 @@ const SCAN: KeyspaceCommand = {
   name: 'scan',
   logVersion: SINCE.genericCommands,
   usage: 'cursor [MATCH pattern] [COUNT count] [TYPE type]',
-  arity: -2,
   summary: 'Iterate over the keys of the whole keyspace with a cursor',
   tips: ['nondeterministic_output'],
   run({ args, reply, keyspace }) {
@@ -54,7 +53,6 @@ const KEYS: KeyspaceCommand = {
   name: 'keys',
   logVersion: SINCE.genericCommands,
   usage: 'pattern',
-  arity: 2,
   categories: ['keyspace', 'dangerous'],
   summary: 'List all matching keys of the whole keyspace in one reply',
   tips: ['nondeterministic_output_order'],
@@ -103,7 +101,6 @@ const RANDOMKEY: KeyspaceCommand = {
   ...WHOLE_KEYSPACE_DEFAULTS,
   name: 'randomkey',
   logVersion: SINCE.genericCommands,
-  arity: 1,
   summary: 'Return a random key of the whole keyspace',
   tips: ['nondeterministic_output'],
   run({ keyspace }) {
@@ -126,7 +123,6 @@ const RANDOMKEY: KeyspaceCommand = {
 const DBSIZE: KeyspaceCommand = {
   ...WHOLE_KEYSPACE_DEFAULTS,
   name: 'dbsize',
-  arity: 1,
   flags: ['readonly', 'fast'],
   summary: 'Count the keys of this keyspace in the whole cluster',
   tips: [],
@@ -145,7 +141,6 @@ const DBSIZE: KeyspaceCommand = {
 /** `ASYNC` and `SYNC` behave alike: the keys vanish at once, and their memory is freed incrementally. */
 const FLUSH_DEFAULTS = {
   usage: '[ASYNC|SYNC]',
-  arity: -1,
   flags: ['write'],
   categories: ['keyspace', 'dangerous'],
   group: 'server',

@@ -22,7 +22,6 @@ const VALUES_OF_ELEMENTS = {
 
 const SORT_DEFAULTS = {
   scope: 'dataset',
-  arity: -2,
   keys: FIRST_ARGUMENT,
   keyFlags: ['RO', 'access'],
   keyPatternIndex: patternIndex,

@@ -17,7 +17,6 @@ function popCommand(name: string, end: End, summary: string): DatasetCommand {
     name,
     event: POPPED[end],
     usage: 'key... timeout',
-    arity: -3,
     flags: ['write', 'blocking'],
     formerly: { isNoScript: true },
     keys: ALL_BUT_LAST,
@@ -51,7 +50,6 @@ const BLMPOP: DatasetCommand = {
   ...LIST_DEFAULTS,
   name: 'blmpop',
   usage: 'timeout numkeys key... (LEFT|RIGHT) [COUNT count]',
-  arity: -5,
   flags: ['write', 'blocking', 'movablekeys'],
   keys: NO_KEYS,
   keyCountAt: 2,
@@ -84,7 +82,6 @@ const BLMOVE: DatasetCommand = {
   ...BLOCKING_MOVE_DEFAULTS,
   name: 'blmove',
   usage: 'source destination (LEFT|RIGHT) (LEFT|RIGHT) timeout',
-  arity: 6,
   blocking: {
     ...BLOCKING_MOVE_DEFAULTS.blocking,
     awaited(args) {
@@ -107,7 +104,6 @@ const BRPOPLPUSH: DatasetCommand = {
   ...BLOCKING_MOVE_DEFAULTS,
   name: 'brpoplpush',
   usage: 'source destination timeout',
-  arity: 4,
   run(context) {
     lastTimeoutMsOf(context.args, context.keys.logVersion);
     moveElement(context, 'right', 'left');

@@ -14,7 +14,6 @@ const LMOVE: DatasetCommand = {
   ...MOVE_DEFAULTS,
   name: 'lmove',
   usage: 'source destination (LEFT|RIGHT) (LEFT|RIGHT)',
-  arity: 5,
   summary: 'Move an element from an end of one list to an end of another',
   run(context) {
     const [, , , from, to] = context.args;
@@ -26,7 +25,6 @@ const RPOPLPUSH: DatasetCommand = {
   ...MOVE_DEFAULTS,
   name: 'rpoplpush',
   usage: 'source destination',
-  arity: 3,
   summary: 'Move the tail of one list to the head of another',
   run: context => moveElement(context, 'right', 'left'),
 };

@@ -30,7 +30,6 @@ function subscribeCommand(name: string, kind: SubscriptionKind, summary: string)
     name,
     channels: kind === 'pattern' ? { ...EVERY_ARGUMENT, arePatterns: true } : EVERY_ARGUMENT,
     usage: `${ARGUMENT_NAMES[kind]}...`,
-    arity: -2,
     summary,
     run: ({ args, subscriptions }: CommandContext) => subscriptions.subscribe(kind, args.slice(1)),
   };
@@ -42,7 +41,6 @@ function unsubscribeCommand(name: string, kind: SubscriptionKind, summary: strin
     ...(kind === 'shard' && SHARD_CHANNELS),
     name,
     usage: `[${ARGUMENT_NAMES[kind]}...]`,
-    arity: -1,
     summary,
     run: ({ args, subscriptions }: CommandContext) => subscriptions.unsubscribe(kind, args.slice(1)),
   };
@@ -60,7 +58,6 @@ const SUBSCRIBER_COMMANDS: readonly Command[] = [
 const PUBLISHER_DEFAULTS = {
   scope: 'channels',
   channels: FIRST_ARGUMENT,
-  arity: 3,
   flags: ['pubsub', 'loading', 'stale', 'fast'],
   group: 'pubsub',
 } as const;
@@ -165,7 +162,6 @@ const SUBCOMMANDS: readonly Command[] = [
     ...channelsInScripts('channel'),
     name: 'channels',
     usage: '[pattern]',
-    arity: -2,
     summary: 'List the channels that have subscribers on any node',
     run: activeChannels('channel'),
   },
@@ -174,7 +170,6 @@ const SUBCOMMANDS: readonly Command[] = [
     ...countsInScripts('channel'),
     name: 'numsub',
     usage: '[channel...]',
-    arity: -2,
     summary: 'Count the subscribers of each channel on all nodes, excluding patterns',
     run: subscriberCounts('channel'),
   },
@@ -182,7 +177,6 @@ const SUBCOMMANDS: readonly Command[] = [
     ...PUBSUB_DEFAULTS,
     ...PATTERNS_IN_SCRIPTS,
     name: 'numpat',
-    arity: 2,
     summary: 'Count the distinct patterns that have subscribers on any node',
     run(context: CommandContext<ClientsPort>) {
       const found = new Set<string>();
@@ -197,7 +191,6 @@ const SUBCOMMANDS: readonly Command[] = [
     ...channelsInScripts('shard'),
     name: 'shardchannels',
     usage: '[pattern]',
-    arity: -2,
     summary: 'Like CHANNELS, for shard channels',
     run: activeChannels('shard'),
   },
@@ -206,7 +199,6 @@ const SUBCOMMANDS: readonly Command[] = [
     ...countsInScripts('shard'),
     name: 'shardnumsub',
     usage: '[shardchannel...]',
-    arity: -2,
     summary: 'Like NUMSUB, for shard channels',
     run: subscriberCounts('shard'),
   },

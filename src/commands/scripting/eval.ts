@@ -9,7 +9,6 @@ export const SCRIPT_DEFAULTS = { scope: 'scripts', group: 'scripting' } as const
 export const EVALUATION = {
   ...SCRIPT_DEFAULTS,
   mayWrite: true,
-  arity: -3,
   flags: ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys', 'movablekeys'],
   keyCountAt: 2,
   keyFlags: ['RW', 'access', 'update'],
@@ -60,7 +59,6 @@ const LOAD: ScriptCommand = {
   name: 'load',
   mayWrite: true,
   usage: 'script',
-  arity: 3,
   flags: ['noscript', 'stale'],
   summary: 'Cache a script for EVALSHA, and return its SHA-1',
   run: ({ args, scripts }) => scripts.load(args[2]!),
@@ -71,7 +69,6 @@ const EXISTS: ScriptCommand = {
   name: 'exists',
   mayWrite: false,
   usage: 'sha1...',
-  arity: -3,
   flags: ['noscript'],
   summary: 'Check for each SHA-1 whether its script is cached',
   run: ({ args, scripts }) => scripts.exists(args.slice(2)),
@@ -82,7 +79,6 @@ const FLUSH: ScriptCommand = {
   name: 'flush',
   mayWrite: true,
   usage: '[ASYNC|SYNC]',
-  arity: -2,
   flags: ['noscript'],
   summary: 'Empty the script cache',
   run({ args, reply, scripts }) {

@@ -17,7 +17,6 @@ export function killCommand(kind: ScriptKind): ConnectionCommand<KillPorts> {
     name: 'kill',
     scope: 'connection',
     group: 'scripting',
-    arity: 2,
     flags: ['noscript', 'allow_busy'],
     summary: `Stop a long ${kind} that has not written`,
     run: context => killScripts(context, kind),

@@ -27,7 +27,6 @@ const BUILD = {
 } as const;
 const QUERY = {
   ...READ,
-  arity: -3,
   complexity: 'O(N) where N is the number of matches of the most selective clause',
 } as const;
 
@@ -40,21 +39,18 @@ export const SEARCH_COMMANDS: readonly IndexCommand[] = [
     name: 'ft.create',
     usage:
       'name [ON (HASH|JSON)] [PREFIX (count prefix...)] [FILTER expression] [LANGUAGE language] [STOPWORDS (count [word...])] SCHEMA (field [AS alias] (TEXT|TAG|NUMERIC|GEO|VECTOR) [option...])...',
-    arity: -5,
     summary: 'Create an index of hashes or JSON documents',
   },
   {
     ...BUILD,
     name: 'ft.alter',
     usage: 'name SCHEMA ADD (field type [option...])...',
-    arity: -6,
     summary: 'Add fields to an index',
   },
   {
     ...WRITE,
     name: 'ft.dropindex',
     usage: 'name [DD]',
-    arity: -2,
     categories: ['search', 'dangerous'],
     complexity: 'O(1), or with DD O(N) where N is the number of keys',
     summary: 'Delete an index, and with DD its documents',
@@ -63,38 +59,34 @@ export const SEARCH_COMMANDS: readonly IndexCommand[] = [
     ...WRITE,
     name: 'ft.drop',
     usage: 'name [KEEPDOCS]',
-    arity: -2,
     categories: ['search', 'dangerous'],
     complexity: 'O(N) where N is the number of keys, or with KEEPDOCS O(1)',
     logVersion: SINCE.search88,
     summary: 'Delete an index, and without KEEPDOCS its documents',
   },
-  { ...WRITE, name: 'ft.aliasadd', usage: 'alias name', arity: 3, summary: 'Give an index another name' },
-  { ...WRITE, name: 'ft.aliasupdate', usage: 'alias name', arity: 3, summary: 'Point an alias at an index' },
-  { ...WRITE, name: 'ft.aliasdel', usage: 'alias', arity: 2, summary: 'Delete an alias' },
+  { ...WRITE, name: 'ft.aliasadd', usage: 'alias name', summary: 'Give an index another name' },
+  { ...WRITE, name: 'ft.aliasupdate', usage: 'alias name', summary: 'Point an alias at an index' },
+  { ...WRITE, name: 'ft.aliasdel', usage: 'alias', summary: 'Delete an alias' },
   {
     ...BUILD,
     name: 'ft._replay',
     // A load defines its indexes when its keys may have filled the memory, and drops them before it starts again.
     flags: WRITE.flags,
     usage: 'command name [argument...]',
-    arity: -3,
     categories: ['search', 'dangerous'],
     summary: 'For imports: change an index or alias idempotently, and return OK or the reason for a refusal',
   },
-  { ...READ, name: 'ft._list', arity: 1, summary: 'List the indexes of the database' },
+  { ...READ, name: 'ft._list', summary: 'List the indexes of the database' },
   {
     ...READ,
     name: 'ft.info',
     usage: 'name',
-    arity: 2,
     summary: 'Return the definition, size and progress of an index',
   },
   {
     ...READ,
     name: 'ft.tagvals',
     usage: 'name field',
-    arity: 3,
     complexity: 'O(N) where N is the number of tags',
     summary: 'List the distinct tags of a field',
   },
@@ -115,6 +107,7 @@ export const SEARCH_COMMANDS: readonly IndexCommand[] = [
     name: 'ft.hybrid',
     usage:
       'name SEARCH query [SCORER scorer] [YIELD_SCORE_AS alias] VSIM (field vector) [(KNN|RANGE) count (option value)...] [FILTER query] [YIELD_SCORE_AS alias] [COMBINE ((RRF|LINEAR) count (option value)...)] [LOAD (count field...)] [GROUPBY (count property...) [REDUCE (function count [argument...] [AS alias])]...] [APPLY expression AS alias] [FILTER expression] [SORTBY (count (property [ASC|DESC])...)] [NOSORT] [LIMIT (offset count)] [TIMEOUT milliseconds] PARAMS (count (name value)...)',
+    arity: -3,
     since: '8.4.0',
     logVersion: SINCE.search88,
     summary: 'Combine the best matches of a text query and of a vector query',
@@ -123,7 +116,6 @@ export const SEARCH_COMMANDS: readonly IndexCommand[] = [
     ...READ,
     name: 'ft.cursor',
     usage: '(READ|DEL|GC) name cursor [COUNT count]',
-    arity: -4,
     // Only the node that has opened a cursor knows it.
     tips: ['request_policy:special'],
     summary: 'Continue or end an aggregation, or end all that have timed out',

@@ -125,7 +125,6 @@ const GET: ConnectionCommand<ConfigPorts> = {
   ...DEFAULTS,
   name: 'get',
   usage: 'option',
-  arity: 3,
   summary: 'Show one search setting, or all with *',
   run: context => writeOptions(context, false),
 };
@@ -134,7 +133,6 @@ const SET: ConnectionCommand<ConfigPorts> = {
   ...DEFAULTS,
   name: 'set',
   usage: 'option [value]',
-  arity: -3,
   summary: 'Change a search setting',
   run({ args, reply, server, connection }) {
     const wanted = parseName(args[2]!).toUpperCase();
@@ -159,7 +157,6 @@ const HELP: ConnectionCommand<ConfigPorts> = {
   ...DEFAULTS,
   name: 'help',
   usage: '[option]',
-  arity: -2,
   summary: 'List the subcommands, or show the setting that an option stands for',
   run: context => (context.args.length === 2 ? USAGE.run(context) : writeOptions(context, true)),
 };

@@ -27,7 +27,6 @@ const GET_MASTER: ConnectionCommand<Ports> = {
   ...SENTINEL_DEFAULTS,
   name: 'get-master-addr-by-name',
   usage: 'master-name',
-  arity: 3,
   summary: "Reply with the master's host and port, whatever the name",
   run: context =>
     replyWithMaster(context, nameIn(context), (reply, master) =>
@@ -38,7 +37,6 @@ const GET_MASTER: ConnectionCommand<Ports> = {
 const MASTERS: ConnectionCommand<Ports> = {
   ...SENTINEL_DEFAULTS,
   name: 'masters',
-  arity: 2,
   summary: 'Describe the only master',
   run(context) {
     const { server } = context;
@@ -51,7 +49,6 @@ const MASTER: ConnectionCommand<Ports> = {
   ...SENTINEL_DEFAULTS,
   name: 'master',
   usage: 'master-name',
-  arity: 3,
   summary: 'Describe the master, whatever the name',
   run(context) {
     const name = nameIn(context);
@@ -65,7 +62,6 @@ const SENTINELS: ConnectionCommand<ClusterPort> = {
   ...SENTINEL_DEFAULTS,
   name: 'sentinels',
   usage: 'master-name',
-  arity: 3,
   summary: 'Describe the other nodes as sentinels',
   run({ reply, server }) {
     const others = othersOf(server).map(node =>
@@ -79,7 +75,6 @@ const noReplicas = (name: string): ConnectionCommand => ({
   ...SENTINEL_DEFAULTS,
   name,
   usage: 'master-name',
-  arity: 3,
   summary: 'Reply with an empty list: no node is read-only',
   run: ({ reply }) => reply.array(0),
 });

@@ -11,7 +11,6 @@ const GET: ConnectionCommand<ConfigPorts> = {
   ...ADMIN_DEFAULTS,
   name: 'get',
   usage: 'parameter...',
-  arity: -3,
   summary: 'Show the settings whose names match',
   run: getSettings,
 };
@@ -39,7 +38,6 @@ function getSettings({ args, reply, server }: CommandContext<ConfigPorts>): void
 const RESETSTAT: ConnectionCommand<StatsPort> = {
   ...ADMIN_DEFAULTS,
   name: 'resetstat',
-  arity: 2,
   summary: "Reset this node's INFO counters to 0",
   run({ reply, server }) {
     server.resetStatistics();
@@ -51,7 +49,6 @@ const SET: ConnectionCommand<ConfigPorts> = {
   ...ADMIN_DEFAULTS,
   name: 'set',
   usage: 'parameter value [parameter value ...]',
-  arity: -4,
   isBarrier: true,
   summary: 'Change settings without a restart',
   run: changeSettings,
@@ -60,7 +57,6 @@ const SET: ConnectionCommand<ConfigPorts> = {
 const REWRITE: ConnectionCommand<ConfigPorts> = {
   ...ADMIN_DEFAULTS,
   name: 'rewrite',
-  arity: 2,
   summary: "Write the changed settings to this node's redis.conf",
   run({ reply, server }) {
     const failure = server.rewriteConfig();

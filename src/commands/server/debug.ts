@@ -15,7 +15,6 @@ const SLEEP: ConnectionCommand<ClusterPort & ClientsPort> = {
   ...DEBUG_DEFAULTS,
   name: 'sleep',
   usage: 'seconds',
-  arity: 3,
   summary: 'Fault injection: pause all clients of this node for some seconds',
   run({ args, connection, reply, server }) {
     if (!server.faultCommands) return reply.error(FAULTS_ARE_OFF);
@@ -32,7 +31,6 @@ const ERROR: ConnectionCommand<ClusterPort> = {
   ...DEBUG_DEFAULTS,
   name: 'error',
   usage: 'message',
-  arity: 3,
   summary: 'Fault injection: reply with this error',
   run({ args, reply, server }) {
     if (server.faultCommands) reply.errorBytes(truncatedText(args[2]!));

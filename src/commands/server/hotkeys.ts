@@ -13,7 +13,6 @@ import { writeData } from '../syntax/reply-map.ts';
 
 const DEFAULTS = {
   scope: 'connection',
-  arity: 2,
   flags: ['admin', 'noscript'],
   group: 'server',
   since: '8.6.0',
@@ -27,8 +26,8 @@ const METRICS: readonly HotKeyMetric[] = ['cpu', 'net'];
 const START: ConnectionCommand<StatsPort> = {
   ...DEFAULTS,
   name: 'start',
-  arity: -2,
   usage: 'METRICS count [CPU] [NET] [COUNT k] [DURATION seconds] [SAMPLE ratio] [SLOTS count slot...]',
+  arity: -2,
   summary: "Start to measure which keys take this node's time and traffic",
   run({ args, reply, server: { hotKeys } }) {
     if (hotKeys.isActive) return reply.error('ERR hotkey tracking session already in progress');

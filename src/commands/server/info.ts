@@ -19,7 +19,6 @@ export const INFO: Command = {
   name: 'info',
   scope: 'connection',
   usage: '[section...]',
-  arity: -1,
   flags: ['loading', 'stale'],
   categories: ['dangerous'],
   summary: "Report this node's state and counters, in sections",

@@ -12,7 +12,6 @@ import { writeData } from '../syntax/reply-map.ts';
 const LATEST: ConnectionCommand<StatsPort> = {
   ...ADMIN_DEFAULTS,
   name: 'latest',
-  arity: 2,
   summary: 'List the latest and the highest latency spike of each event',
   run({ reply, server: { spikes } }) {
     reply.array(spikes.byEvent.size);
@@ -27,7 +26,6 @@ const HISTORY: ConnectionCommand<StatsPort> = {
   ...ADMIN_DEFAULTS,
   name: 'history',
   usage: 'event',
-  arity: 3,
   summary: 'List the latency spikes of an event as Unix time and milliseconds',
   run({ args, reply, server }) {
     const spikes = server.spikes.byEvent.get(parseName(args[2]!))?.spikes ?? [];
@@ -40,7 +38,6 @@ const RESET: ConnectionCommand<StatsPort> = {
   ...ADMIN_DEFAULTS,
   name: 'reset',
   usage: '[event...]',
-  arity: -2,
   summary: 'Clear the latency spikes of the given events, or of all',
   run({ args, reply, server: { spikes } }) {
     const events = args.length === 2 ? [...spikes.byEvent.keys()] : args.slice(2).map(parseName);
@@ -52,7 +49,6 @@ const GRAPH: ConnectionCommand<StatsPort> = {
   ...ADMIN_DEFAULTS,
   name: 'graph',
   usage: 'event',
-  arity: 3,
   summary: 'Plot the latency spikes of an event: command, fast-command or event-loop',
   run({ args, reply, server }) {
     const event = parseName(args[2]!);
@@ -82,7 +78,6 @@ function summaryOf(event: string, { spikes, maxMs }: SpikeHistory): string {
 const DOCTOR: ConnectionCommand<StatsPort> = {
   ...ADMIN_DEFAULTS,
   name: 'doctor',
-  arity: 2,
   summary: "Report this node's latency spikes and their likely causes",
   run: ({ reply, server }) => reply.verbatim('txt', `${reportOn(server.spikes)}\n`),
 };
@@ -109,7 +104,6 @@ const HISTOGRAM: ConnectionCommand<StatsPort> = {
   ...ADMIN_DEFAULTS,
   name: 'histogram',
   usage: '[command...]',
-  arity: -2,
   summary: 'Return cumulative latency histograms of the given commands, or of all',
   run({ args, reply, server }) {
     const requested = new Set(args.slice(2).map(name => parseName(name).toLowerCase()));

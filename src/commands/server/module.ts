@@ -8,7 +8,6 @@ const LIST: ConnectionCommand = {
   ...ADMIN_DEFAULTS,
   name: 'list',
   logVersion: SINCE.migration,
-  arity: 2,
   flags: ['admin', 'noscript'],
   summary: 'List the Redis modules whose types are built in',
   run: ({ reply }) => writeData(reply, MODULE_LIST),

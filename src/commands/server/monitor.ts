@@ -4,7 +4,6 @@ import type { ClientsPort } from '../ports/clients.ts';
 export const MONITOR: ConnectionCommand<ClientsPort> = {
   ...ADMIN_DEFAULTS,
   name: 'monitor',
-  arity: 1,
   isBarrier: true,
   summary: 'Stream the commands that clients send to any node',
   complexity: 'O(N) for each command of any client, where N is the number of monitors',

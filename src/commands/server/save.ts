@@ -26,7 +26,6 @@ const SAVE_DEFAULTS = {
 const SAVE: ConnectionCommand<StoragePort> = {
   ...SAVE_DEFAULTS,
   name: 'save',
-  arity: 1,
   flags: [...SAVE_DEFAULTS.flags, 'no_multi'],
   summary: "Write the RDB file or flush this node's changes, and reply when that is done",
   run({ connection, reply, server }) {
@@ -44,7 +43,6 @@ const BGSAVE: ConnectionCommand<StoragePort> = {
   ...SAVE_DEFAULTS,
   name: 'bgsave',
   usage: '[SCHEDULE]',
-  arity: -1,
   summary: "Start to write the RDB file or to flush this node's changes, and reply at once",
   run({ args, isInExec, reply, server }) {
     const { disk, saves } = server;
@@ -69,7 +67,6 @@ const BGREWRITEAOF: ConnectionCommand<StoragePort> = {
   ...SAVE_DEFAULTS,
   name: 'bgrewriteaof',
   logVersion: SINCE.serverCommands,
-  arity: 1,
   summary: 'Start to replace the append-only file with a snapshot, and reply at once',
   run({ isInExec, reply, server: { saves } }) {
     if (saves === undefined) return reply.error('ERR only coterie server has an append-only file');
@@ -84,7 +81,6 @@ const BGREWRITEAOF: ConnectionCommand<StoragePort> = {
 const LASTSAVE: Command = {
   name: 'lastsave',
   scope: 'connection',
-  arity: 1,
   flags: ['loading', 'stale', 'fast'],
   categories: ['admin', 'dangerous'],
   summary: "Return the Unix time of this node's last save",

@@ -15,7 +15,6 @@ const GET: ConnectionCommand<ClientsPort & StatsPort> = {
   ...SLOWLOG_DEFAULTS,
   name: 'get',
   usage: '[count]',
-  arity: -2,
   summary: 'Show the latest slow commands: 10 by default, all for -1',
   run: get,
 };
@@ -39,7 +38,6 @@ function get({ args, connection, reply, server }: CommandContext<ClientsPort & S
 const LEN: ConnectionCommand<StatsPort> = {
   ...SLOWLOG_DEFAULTS,
   name: 'len',
-  arity: 2,
   summary: "Count the entries of this node's slow log",
   run: ({ reply, server }) => reply.integer(server.slowCommands.length),
 };
@@ -47,7 +45,6 @@ const LEN: ConnectionCommand<StatsPort> = {
 const RESET: ConnectionCommand<StatsPort> = {
   ...SLOWLOG_DEFAULTS,
   name: 'reset',
-  arity: 2,
   summary: "Empty this node's slow log",
   run({ reply, server }) {
     server.slowCommands.clear();

@@ -31,7 +31,6 @@ const REPLCONF: ConnectionCommand<KeyspacesPort> = {
   name: 'replconf',
   logVersion: SINCE.migration,
   usage: '[option value]...',
-  arity: -1,
   flags: [...ADMIN_DEFAULTS.flags, 'allow_busy'],
   summary: 'Set the options of a following SYNC',
   run({ args, connection, reply, server }) {
@@ -69,7 +68,6 @@ const SYNC: ConnectionCommand<KeyspacesPort & RdbExportPort & ClusterViewPort & 
   ...ADMIN_DEFAULTS,
   name: 'sync',
   logVersion: SINCE.migration,
-  arity: 1,
   flags: ['admin', 'noscript', 'no_async_loading', 'no_multi'],
   isBarrier: true,
   summary: 'Send all keys and functions as an RDB file, and close the connection',

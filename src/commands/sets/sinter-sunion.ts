@@ -14,7 +14,6 @@ import { addSelection, allOf, replyMembers, replySelection, replySize, type Sele
 const SET_ALGEBRA_DEFAULTS = {
   ...SET_DEFAULTS,
   usage: 'key...',
-  arity: -2,
   flags: ['readonly'],
   keys: EVERY_ARGUMENT,
   keyFlags: ['RO', 'access'],
@@ -23,7 +22,6 @@ const SET_ALGEBRA_DEFAULTS = {
 const STORE_DEFAULTS = {
   ...SET_ALGEBRA_DEFAULTS,
   usage: 'destination key...',
-  arity: -3,
   flags: ['write', 'denyoom'],
   keyFlags: ['OW', 'update'],
   laterKeyFlags: ['RO', 'access'],
@@ -49,7 +47,6 @@ const SINTERCARD: DatasetCommand = {
   ...SET_ALGEBRA_DEFAULTS,
   name: 'sintercard',
   usage: 'numkeys key... [LIMIT limit]',
-  arity: -3,
   flags: ['readonly', 'movablekeys'],
   keys: NO_KEYS,
   keyCountAt: 1,

@@ -28,7 +28,7 @@ interface Query {
   readonly count: number;
 }
 
-const RANGE_DEFAULTS = { ...SORTED_SET_DEFAULTS, arity: -4, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
+const RANGE_DEFAULTS = { ...SORTED_SET_DEFAULTS, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
 
 const ZRANGE: DatasetCommand = {
   ...RANGE_DEFAULTS,
@@ -66,7 +66,6 @@ const ZRANGESTORE: DatasetCommand = {
   ...SORTED_SET_DEFAULTS,
   name: 'zrangestore',
   usage: 'dst src min max [BYSCORE|BYLEX] [REV] [LIMIT (offset count)]',
-  arity: -5,
   flags: ['write', 'denyoom'],
   keys: TWO_KEYS,
   keyFlags: ['OW', 'update'],
@@ -121,7 +120,6 @@ function removalCommand(name: string, order: Order, usage: string, summary: stri
     ...SORTED_SET_DEFAULTS,
     name,
     usage,
-    arity: 4,
     flags: ['write'],
     keyFlags: ['RW', 'delete'],
     summary,

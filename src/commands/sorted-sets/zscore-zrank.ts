@@ -12,7 +12,6 @@ const ZREM: DatasetCommand = {
   ...SORTED_SET_DEFAULTS,
   name: 'zrem',
   usage: 'key member...',
-  arity: -3,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
   summary: 'Remove members from a sorted set, and return the number removed',
@@ -23,7 +22,6 @@ const ZCARD: DatasetCommand = {
   ...READ_DEFAULTS,
   name: 'zcard',
   usage: 'key',
-  arity: 2,
   keyFlags: ['RO'],
   summary: 'Count the members of a sorted set',
   run: ({ args, keys, reply }) => reply.integer(keys.open(args[1]!, 'zset').size),
@@ -33,7 +31,6 @@ const ZSCORE: DatasetCommand = {
   ...READ_DEFAULTS,
   name: 'zscore',
   usage: 'key member',
-  arity: 3,
   summary: 'Read the score of one member',
   run: context => replyScore(context, context.keys.open(context.args[1]!, 'zset').score(context.args[2]!)),
 };
@@ -42,7 +39,6 @@ const ZMSCORE: DatasetCommand = {
   ...READ_DEFAULTS,
   name: 'zmscore',
   usage: 'key member...',
-  arity: -3,
   summary: 'Read the scores of several members',
   run(context) {
     const members = context.keys.open(context.args[1]!, 'zset');
@@ -55,7 +51,7 @@ function replyScore(context: DatasetContext, score: number | undefined): void {
   else writeScore(context, score);
 }
 
-const RANK_DEFAULTS = { ...READ_DEFAULTS, usage: 'key member [WITHSCORE]', arity: -3, formerly: { arity: 3 } } as const;
+const RANK_DEFAULTS = { ...READ_DEFAULTS, usage: 'key member [WITHSCORE]', formerly: { arity: 3 } } as const;
 
 const ZRANK: DatasetCommand = {
   ...RANK_DEFAULTS,
@@ -84,7 +80,7 @@ function replyRank(context: DatasetContext, shown: (rank: number, size: number) 
   if (withScore) writeScore(context, members.score(args[2]!)!);
 }
 
-const COUNT_DEFAULTS = { ...READ_DEFAULTS, usage: 'key min max', arity: 4 } as const;
+const COUNT_DEFAULTS = { ...READ_DEFAULTS, usage: 'key min max' } as const;
 
 const ZCOUNT: DatasetCommand = {
   ...COUNT_DEFAULTS,

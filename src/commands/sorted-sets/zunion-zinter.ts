@@ -5,7 +5,6 @@ import { openSets, type SetOption } from './weighted-sets.ts';
 
 const READ_DEFAULTS = {
   ...SORTED_SET_DEFAULTS,
-  arity: -3,
   flags: ['readonly', 'movablekeys'],
   keys: NO_KEYS,
   keyCountAt: 1,
@@ -44,7 +43,6 @@ function storeCommand(name: string, operation: SetOperation, options: Options, s
     ...SORTED_SET_DEFAULTS,
     name,
     usage: `destination numkeys key...${options.usage}`,
-    arity: -4,
     flags: ['write', 'denyoom', 'movablekeys'],
     keyCountAt: 2,
     keyFlags: ['OW', 'update'],

@@ -31,7 +31,6 @@ const XACK: DatasetCommand = {
   ...STREAM_DEFAULTS,
   name: 'xack',
   usage: 'key group id...',
-  arity: -4,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'update'],
   summary: 'Acknowledge entries, so that they are no longer pending in a consumer group',
@@ -112,7 +111,6 @@ const XCLAIM: DatasetCommand = {
   name: 'xclaim',
   usage:
     'key group consumer min-idle-time id... [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID]',
-  arity: -6,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'update'],
   summary: 'Transfer the given pending entries to a consumer if they have been idle long enough',
@@ -200,7 +198,6 @@ const XAUTOCLAIM: DatasetCommand = {
   ...STREAM_DEFAULTS,
   name: 'xautoclaim',
   usage: 'key group consumer min-idle-time start [COUNT count] [JUSTID]',
-  arity: -6,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
   summary: 'Scan for idle pending entries, and transfer them to a consumer',

@@ -109,7 +109,6 @@ const XTRIM: DatasetCommand = {
   ...STREAM_DEFAULTS,
   name: 'xtrim',
   usage: `key ${TRIM_USAGE} [KEEPREF|DELREF|ACKED]`,
-  arity: -4,
   flags: ['write'],
   keyFlags: ['RW', 'delete'],
   summary: 'Drop the oldest entries of a stream, by length or by ID',
@@ -127,7 +126,6 @@ const XDEL: DatasetCommand = {
   ...STREAM_DEFAULTS,
   name: 'xdel',
   usage: 'key id...',
-  arity: -3,
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
   summary: 'Delete entries of a stream by their IDs',
@@ -143,14 +141,13 @@ const XLEN: DatasetCommand = {
   ...STREAM_DEFAULTS,
   name: 'xlen',
   usage: 'key',
-  arity: 2,
   flags: ['readonly', 'fast'],
   keyFlags: ['RO'],
   summary: 'Count the entries of a stream',
   run: ({ args, keys, reply }) => reply.integer(openStream(keys, args[1]!).length),
 };
 
-const RANGE_DEFAULTS = { ...STREAM_DEFAULTS, arity: -4, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
+const RANGE_DEFAULTS = { ...STREAM_DEFAULTS, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
 
 const XRANGE: DatasetCommand = {
   ...RANGE_DEFAULTS,
@@ -201,7 +198,6 @@ const XSETID: DatasetCommand = {
   ...STREAM_DEFAULTS,
   name: 'xsetid',
   usage: 'key last-id [ENTRIESADDED entries_added] [MAXDELETEDID max_deleted_entry_id]',
-  arity: -3,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'update'],
   summary: "Overwrite a stream's last ID and its counters",

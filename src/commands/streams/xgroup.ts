@@ -78,7 +78,6 @@ const DESTROY: DatasetCommand = {
   ...GROUP_DEFAULTS,
   name: 'destroy',
   usage: 'key groupname',
-  arity: 4,
   keyFlags: ['RW', 'delete'],
   summary: 'Delete a consumer group with its consumers and pending entries',
   run({ args, keys, reply }) {
@@ -106,7 +105,6 @@ const CREATECONSUMER: DatasetCommand = {
   ...GROUP_DEFAULTS,
   name: 'createconsumer',
   usage: 'key groupname consumername',
-  arity: 5,
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'insert'],
   summary: 'Add a consumer to a group before it reads',
@@ -125,7 +123,6 @@ const DELCONSUMER: DatasetCommand = {
   ...GROUP_DEFAULTS,
   name: 'delconsumer',
   usage: 'key groupname consumername',
-  arity: 5,
   keyFlags: ['RW', 'delete'],
   summary: 'Delete a consumer and its pending entries',
   run(context) {

@@ -30,7 +30,6 @@ const STREAM: DatasetCommand = {
   ...INFO_DEFAULTS,
   name: 'stream',
   usage: 'key [FULL [COUNT count]]',
-  arity: -3,
   summary: 'Describe a stream, with FULL also its entries and groups',
   run({ args, keys, reply, server }) {
     const stream = openStream(keys, args[2]!);
@@ -172,7 +171,6 @@ const GROUPS: DatasetCommand = {
   ...INFO_DEFAULTS,
   name: 'groups',
   usage: 'key',
-  arity: 3,
   summary: 'Show the position and lag of each consumer group of a stream',
   run({ args, keys, reply }) {
     const stream = openStream(keys, args[2]!);
@@ -191,7 +189,6 @@ const CONSUMERS: DatasetCommand = {
   ...INFO_DEFAULTS,
   name: 'consumers',
   usage: 'key groupname',
-  arity: 4,
   summary: 'Show the pending count and idle time of each consumer in a group',
   run(context) {
     const { args, keys, reply, server } = context;

@@ -20,7 +20,6 @@ export const XNACK: DatasetCommand = {
   ...REDIS_88_DEFAULTS,
   name: 'xnack',
   usage: 'key group (SILENT|FAIL|FATAL) IDS (numids id...) [RETRYCOUNT count] [FORCE]',
-  arity: -7,
   keyFlags: ['RW', 'update'],
   summary: 'Release pending entries, so that any consumer can claim them at once',
   since: '8.8.0',

@@ -16,7 +16,6 @@ const XPENDING: DatasetCommand = {
   ...STREAM_DEFAULTS,
   name: 'xpending',
   usage: 'key group [[IDLE min-idle-time] start end count [consumer]]',
-  arity: -3,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
   summary: "Show a consumer group's delivered but unacknowledged entries",

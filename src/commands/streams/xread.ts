@@ -22,7 +22,6 @@ const XREAD: DatasetCommand = {
   name: 'xread',
   complexity: 'O(N)',
   usage: '[COUNT count] [BLOCK milliseconds] STREAMS (key... id...)',
-  arity: -4,
   flags: ['readonly', 'blocking', 'movablekeys'],
   keysAfter: { keyword: 'STREAMS', from: 1 },
   summary: 'Read entries after the given IDs, and optionally block for new ones',
@@ -39,7 +38,6 @@ const XREADGROUP: DatasetCommand = {
   name: 'xreadgroup',
   usage:
     'GROUP (group consumer) [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] STREAMS (key... id...)',
-  arity: -7,
   flags: ['write', 'blocking', 'movablekeys'],
   keysAfter: { keyword: 'STREAMS', from: 4 },
   summary: 'Read streams as a member of a consumer group, which delivers each entry to one consumer',

@@ -10,7 +10,6 @@ import { STRING_DEFAULTS } from './get-set.ts';
 const PART_DEFAULTS = {
   ...STRING_DEFAULTS,
   usage: 'key start end',
-  arity: 4,
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
   summary: 'Read the bytes of a string between two offsets',
@@ -39,7 +38,6 @@ const APPEND: DatasetCommand = {
   name: 'append',
   scope: 'dataset',
   usage: 'key value',
-  arity: 3,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'insert'],
   summary: 'Append bytes to a string, and return its new length',
@@ -57,7 +55,6 @@ const SETRANGE: DatasetCommand = {
   name: 'setrange',
   scope: 'dataset',
   usage: 'key offset value',
-  arity: 4,
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'update'],
   summary: 'Overwrite the bytes of a string at an offset',

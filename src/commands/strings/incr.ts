@@ -18,7 +18,6 @@ const INCR: KeyCommand = {
   ...COUNTER_DEFAULTS,
   name: 'incr',
   usage: 'key',
-  arity: 2,
   summary: 'Increment a counter by 1',
   run: context => addInteger(context, 1),
 };
@@ -27,7 +26,6 @@ const DECR: KeyCommand = {
   ...COUNTER_DEFAULTS,
   name: 'decr',
   usage: 'key',
-  arity: 2,
   summary: 'Decrement a counter by 1',
   run: context => addInteger(context, -1),
 };
@@ -36,7 +34,6 @@ const INCRBY: KeyCommand = {
   ...COUNTER_DEFAULTS,
   name: 'incrby',
   usage: 'key increment',
-  arity: 3,
   summary: 'Increment a counter by an integer',
   run(context) {
     const increment = integerIn(context);
@@ -49,7 +46,6 @@ const DECRBY: KeyCommand = {
   ...COUNTER_DEFAULTS,
   name: 'decrby',
   usage: 'key decrement',
-  arity: 3,
   summary: 'Decrement a counter by an integer',
   run(context) {
     const decrement = integerIn(context);
@@ -64,7 +60,6 @@ const INCRBYFLOAT: KeyCommand = {
   ...COUNTER_DEFAULTS,
   name: 'incrbyfloat',
   usage: 'key increment',
-  arity: 3,
   summary: 'Increment a number by a floating-point amount',
   run(context) {
     const amount = context.args[2]!;

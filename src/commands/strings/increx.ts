@@ -66,7 +66,6 @@ export const INCREX: DatasetCommand = {
   scope: 'dataset',
   usage:
     'key [BYFLOAT increment|BYINT increment] [SATURATE] [LBOUND min] [UBOUND max] [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|PERSIST] [ENX]',
-  arity: -2,
   flags: ['write', 'denyoom', 'fast'],
   keys: FIRST_ARGUMENT,
   keyFlags: ['RW', 'access', 'update'],

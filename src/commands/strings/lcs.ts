@@ -22,7 +22,6 @@ export const LCS: DatasetCommand = {
   name: 'lcs',
   scope: 'dataset',
   usage: 'key1 key2 [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]',
-  arity: -3,
   flags: ['readonly'],
   keys: TWO_KEYS,
   keyFlags: ['RO', 'access'],

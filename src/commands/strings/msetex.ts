@@ -16,7 +16,6 @@ export const MSETEX: DatasetCommand = {
   scope: 'dataset',
   usage:
     'numkeys (key value)... [NX|XX] [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL]',
-  arity: -4,
   flags: ['write', 'denyoom', 'movablekeys'],
   keyCountAt: 1,
   keyCountStep: 2,

@@ -1,4 +1,5 @@
 import { assert } from '../../lib/assert.ts';
+import { sum } from '../../lib/sum.ts';
 
 /** An argument as `COMMAND DOCS` describes it. */
 export interface UsageArgument {
@@ -51,6 +52,21 @@ export function parseUsage(usage: string): readonly UsageArgument[] {
   const parsed = parseSequence(tokens);
   assert(tokens.length === 0, `Cannot parse the usage "${usage}": "${tokens.join(' ')}" is left over`);
   return parsed;
+}
+
+/** The arity that a usage implies. @param nameWords 2 for a subcommand, or else 1. */
+export function arityOf(usage: string, nameWords: number): number {
+  const [least, most] = wordsOf({ name: '', type: 'block', parts: parseUsage(usage) });
+  return (least === most ? 1 : -1) * (nameWords + least);
+}
+
+/** How many words an argument has at least, and at most. */
+function wordsOf({ type, token, isOptional, isMultiple, parts = [] }: UsageArgument): readonly [number, number] {
+  const own = Number(token !== undefined) + Number(!['pure-token', 'oneof', 'block'].includes(type));
+  const ofParts = parts.map(wordsOf);
+  const [leasts, mosts] = [ofParts.map(([least]) => least), ofParts.map(([, most]) => most)];
+  const [least, most] = type === 'oneof' ? [Math.min(...leasts), Math.max(...mosts)] : [sum(leasts), sum(mosts)];
+  return [isOptional ? 0 : own + least, isMultiple ? Number.POSITIVE_INFINITY : own + most];
 }
 
 // The parsers below consume tokens from the front of the list.

@@ -98,12 +98,12 @@ export function factsOf({ fullName, definition }: CommandSpec): CommandFacts {
 
 /** A command in the format of `COMMAND` and `COMMAND INFO` (server.c, `addReplyCommandInfo`). */
 export function commandInfo(command: CommandSpec, isClusterEndpoint = false): ReplyData {
-  const { fullName, definition, keys, subcommands } = command;
+  const { fullName, arity, keys, subcommands } = command;
   // Redis's tips make a cluster client send commands such as `DBSIZE` to every master.
   const { tips } = (isClusterEndpoint && FACTS_OF_REDIS[fullName]) || factsOf(command);
   return [
     listedNameOf(command),
-    definition.arity,
+    arity,
     setOfNames(COMMAND_FLAGS.filter(flag => command.has(flag))),
     keys.first,
     keys.last,

@@ -50,8 +50,8 @@ export interface CommandFacts {
 export interface Description extends CommandFacts {
   /** Lower case. For a subcommand without the name of its container. */
   readonly name: string;
-  /** The number of arguments, including the name; −n means at least n. */
-  readonly arity: number;
+  /** As in `CommandSpec`, only if Redis's differs from what `usage` implies. */
+  readonly arity?: number;
   readonly flags: readonly CommandFlag[];
   /** Absent if the command has no keys. */
   readonly keys?: KeyPositions;
@@ -66,7 +66,7 @@ export interface Description extends CommandFacts {
   readonly categories?: readonly string[];
   /** One short sentence, for `COMMAND DOCS` and `HELP`. */
   readonly summary: string;
-  /** The syntax of the arguments after the name, in the notation of `parseUsage`. */
+  /** The syntax of the arguments after the name, in the notation of `parseUsage`. It determines the arity. */
   readonly usage?: string;
   readonly group: string;
   /** The index of the `numkeys` argument, if there is one. */
@@ -150,6 +150,8 @@ export interface CommandSpec {
   readonly definition: Description & { readonly scope: string };
   readonly id: number;
   readonly fullName: string;
+  /** The number of arguments, including the name; −n means at least n. */
+  readonly arity: number;
   readonly keys: KeyPositions;
   readonly usesKeyspace: boolean;
   readonly allowsUnauthenticated: boolean;

@@ -51,7 +51,6 @@ const TRANSACTION_DEFAULTS = {
 const MULTI: ConnectionCommand<ClusterPort> = {
   ...TRANSACTION_DEFAULTS,
   name: 'multi',
-  arity: 1,
   summary: 'Begin a transaction: queue commands until EXEC',
   run({ connection, strong, reply, server }) {
     if (connection.transaction !== undefined) return reply.error('ERR MULTI calls can not be nested');
@@ -79,7 +78,6 @@ const EXEC: ConnectionCommand = {
   ...TRANSACTION_DEFAULTS,
   flags: ['noscript', 'loading', 'stale', 'skip_slowlog'],
   name: 'exec',
-  arity: 1,
   summary: 'Run the commands that the transaction has queued',
   run(context) {
     const { connection, strong, reply } = context;
@@ -100,7 +98,6 @@ const EXEC: ConnectionCommand = {
 const DISCARD: ConnectionCommand = {
   ...TRANSACTION_DEFAULTS,
   name: 'discard',
-  arity: 1,
   summary: 'Discard a transaction without running its commands',
   run(context) {
     const { connection, reply } = context;
@@ -115,7 +112,6 @@ const WATCH: ConnectionCommand = {
   ...TRANSACTION_DEFAULTS,
   name: 'watch',
   usage: 'key...',
-  arity: -2,
   keys: EVERY_ARGUMENT,
   keyFlags: ['RO'],
   summary: 'Make the next EXEC fail if any of the given keys changes first',
@@ -131,7 +127,6 @@ const UNWATCH: PlainCommand = {
   name: 'unwatch',
   scope: 'none',
   logVersion: SINCE.genericCommands,
-  arity: 1,
   summary: 'Stop watching all keys',
   run(context) {
     context.unwatch?.();

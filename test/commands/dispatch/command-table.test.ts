@@ -83,7 +83,7 @@ describe('the command table', () => {
       const runsOthers = /^(?:eval|fcall|exec)/.test(command.fullName) || command.subcommands !== undefined;
       expect(since, command.fullName).toBeDefined();
       if (!runsOthers) expect(complexity, command.fullName).toMatch(/^O\(/);
-      expect(Math.abs(command.definition.arity), command.fullName).toBeGreaterThan(0);
+      expect(Math.abs(command.arity), command.fullName).toBeGreaterThan(0);
     }
   });
 });

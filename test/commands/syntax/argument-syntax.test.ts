@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { createCommandTable } from '../../../src/commands/all-commands.ts';
-import { parseUsage } from '../../../src/commands/syntax/argument-syntax.ts';
+import { arityOf, parseUsage } from '../../../src/commands/syntax/argument-syntax.ts';
 import { FakeSession } from '../fake-session.ts';
 
 describe('The usage of a command', () => {
@@ -29,11 +29,21 @@ describe('The usage of a command', () => {
     for (const wrong of ['[key', 'key]', 'a|b']) expect(() => parseUsage(wrong)).toThrow('Cannot parse');
   });
 
+  it.for([
+    ['', 1],
+    ['key (LEFT|RIGHT) COUNT count', 5],
+    ['key (NX|EX seconds)', -3],
+    ['key [count]', -2],
+    ['key (field value)...', -4],
+  ] as const)('"%s" implies the arity %d', ([usage, arity]) => {
+    expect(arityOf(usage, 1)).toBe(arity);
+  });
+
   it('is known for every command with arguments, and can be parsed', () => {
     for (const command of createCommandTable().all) {
-      for (const { definition, fullName } of command.subcommands?.all ?? [command]) {
+      for (const { arity, definition, fullName } of command.subcommands?.all ?? [command]) {
         const ownWords = fullName.split('|').length;
-        const takesNone = definition.arity === ownWords || ['quit'].includes(fullName);
+        const takesNone = arity === ownWords || ['quit'].includes(fullName);
         expect([fullName, parseUsage(definition.usage ?? '').length > 0]).toEqual([fullName, !takesNone]);
       }
     }
