@@ -1,14 +1,14 @@
 import { parseInteger } from '../../protocol/resp/int64.ts';
+import { parseTimeout } from '../core/blocking.ts';
 import { attributeError, CLIENT_NAMES, clientLine, idIn } from '../core/client-line.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
 import { type ClientFilter, type ClientsPort, MAX_IDS } from '../ports/clients.ts';
 import { isKeyword } from '../syntax/arguments.ts';
-import { quote, SYNTAX_ERROR } from '../syntax/errors.ts';
+import { quote, SYNTAX_ERROR, wrongSubcommandCall } from '../syntax/errors.ts';
 import { CLIENT_ADMIN_DEFAULTS, CLIENT_DEFAULTS } from './client-command.ts';
 import { KILL, UNBLOCK } from './client-kill.ts';
-import { PAUSE, UNPAUSE } from './client-pause.ts';
 import { parseClientType } from './client-queries.ts';
 import { TRACKING_COMMANDS } from './client-tracking.ts';
 import { replyWithTexts } from './cluster-wide-replies.ts';
@@ -75,6 +75,24 @@ const LIST: ConnectionCommand<ClientsPort> = {
   usage: '[TYPE (NORMAL|MASTER|REPLICA|PUBSUB)|ID client-id...]',
   summary: 'Describe the clients of all nodes, one on each line',
   run: list,
+};
+
+const PAUSE: ConnectionCommand<ClientsPort> = {
+  ...CLIENT_ADMIN_DEFAULTS,
+  name: 'pause',
+  usage: 'timeout [WRITE|ALL]',
+  summary: 'Pause all commands or only writes on this node for some milliseconds',
+  run: pause,
+};
+
+const UNPAUSE: ConnectionCommand<ClientsPort> = {
+  ...CLIENT_ADMIN_DEFAULTS,
+  name: 'unpause',
+  summary: 'End a CLIENT PAUSE early',
+  run({ reply, server }) {
+    server.resumeClients();
+    reply.ok();
+  },
 };
 
 /** `CLIENT LIST [TYPE type | ID id …]`. */
@@ -171,3 +189,15 @@ export const CLIENT: Command = container(
     ...TRACKING_COMMANDS,
   ],
 );
+
+function pause({ args, reply, server }: CommandContext<ClientsPort>): void {
+  if (args.length > 4) return reply.errorBytes(wrongSubcommandCall(args));
+  const mode = args[3];
+  const isOfWrites = mode !== undefined && isKeyword(mode, 'write');
+  if (!isOfWrites && mode !== undefined && !isKeyword(mode, 'all'))
+    return reply.error('ERR CLIENT PAUSE mode must be WRITE or ALL');
+  const timeoutMs = parseTimeout(args[2]!);
+  if (typeof timeoutMs === 'string') return reply.error(timeoutMs);
+  server.pauseClients(isOfWrites ? 'writes' : 'all', timeoutMs);
+  reply.ok();
+}

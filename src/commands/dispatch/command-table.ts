@@ -2,12 +2,11 @@ import { isFieldKey } from '../../lib/field-key.ts';
 import { MAX_KEY_BYTES } from '../../protocol/redis/key-limits.ts';
 import { PAST_DEADLINE } from '../../storage/operations/outcome.ts';
 import { authorize } from '../acl/authorization.ts';
-import { redirectionOf } from '../cluster/redirection.ts';
 import type { Command } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { RegisteredCommand } from '../core/registered-command.ts';
+import type { ClusterViewPort } from '../ports/cluster.ts';
 import type { Server } from '../ports/server.ts';
-import { isOnSentinelPort, isRefusable } from '../sentinel/admission.ts';
 import { CommandNames } from '../syntax/command-names.ts';
 import type { CommandCatalog } from '../syntax/description.ts';
 import {
@@ -16,11 +15,33 @@ import {
   NO_AUTH,
   notBootstrapped,
   notForSubscribers,
+  READ_ONLY,
   RESERVED_KEY,
   unknownCommand,
   unknownSubcommand,
   wrongArity,
 } from '../syntax/errors.ts';
+
+/** The commands of `sentinel-port`: those of a Redis Sentinel, except for administration and publishing. */
+const SENTINEL_PORT_COMMANDS = new Set([
+  'auth',
+  'client',
+  'command',
+  'hello',
+  'info',
+  'ping',
+  'psubscribe',
+  'punsubscribe',
+  'quit',
+  'reset',
+  'role',
+  'sentinel',
+  'subscribe',
+  'unsubscribe',
+]);
+
+/** Handshakes and health checks use `HELLO` and `PING`. If these succeed, a client does not try another node. */
+const ALSO_REFUSED = new Set(['hello', 'ping', 'multi', 'exec']);
 
 /** All commands, and the checks that precede each of them. */
 export class CommandTable implements CommandCatalog {
@@ -113,4 +134,30 @@ export function errorInKeys(command: RegisteredCommand, args: readonly Buffer[])
     if (isFieldKey(key)) return RESERVED_KEY;
   }
   return undefined;
+}
+
+/** The error with which a Redis Cluster would turn the command away; undefined if this node runs it. */
+function redirectionOf(
+  { connection, server: { clusterView: view }, strong }: CommandContext<ClusterViewPort>,
+  command: RegisteredCommand,
+  args: readonly Buffer[],
+): string | undefined {
+  if (command.isOperational) return undefined;
+  if (!command.hasKeys) return command.has('write') && view.endpointOf(connection)?.master ? READ_ONLY : undefined;
+  const keys = command.keyIndexes(args).map(index => args[index]!);
+  const error = view.redirect(connection, keys, command.isWrite);
+  // A transaction ends where it has begun, even if its slot has moved meanwhile.
+  const hasBegun = strong?.isWatching || (connection.transaction?.commands.length ?? 0) > 0;
+  return hasBegun && error?.startsWith('MOVED') ? undefined : error;
+}
+
+/** @param command undefined if there is none; a container for its subcommands. */
+function isOnSentinelPort(command: RegisteredCommand | undefined): boolean {
+  return command !== undefined && SENTINEL_PORT_COMMANDS.has(command.name);
+}
+
+/** Whether a node that refuses clients rejects this command. Operators can still inspect and repair the node. */
+function isRefusable(command: RegisteredCommand): boolean {
+  if (command.isOperational) return false;
+  return command.needsCluster || command.changesSubscriptions || ALSO_REFUSED.has(command.fullName);
 }

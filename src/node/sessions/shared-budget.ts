@@ -1,5 +1,6 @@
 import { ANY_LENGTH } from '../../commands/core/key-operation.ts';
-import { AdmittedValues } from './admitted-values.ts';
+import { evictionPolicyOf, type KeyspacePolicy } from '../../engine-host/policy.ts';
+import { admittedBytesOf, type Mutation } from '../../storage/operations/mutation.ts';
 
 // Costs are in bytes. The work for an operation or a field is counted as the bytes that take about as long to replicate.
 const NODE_BUDGET = 16 << 20;
@@ -92,5 +93,29 @@ export class SharedBudget {
 
   #mayGo(waiter: Waiter): boolean {
     return this.#holders.has(waiter) || !waiter.isCongested();
+  }
+}
+
+/**
+ * The values of a node's `MSET`s that have passed the check against `maxmemory`, and whose writes have yet to start.
+ * They will be stored without another check, so the next `MSET` must leave memory for them.
+ */
+class AdmittedValues {
+  readonly #bytesByDb = new Map<number, number>();
+
+  /** A cache reserves nothing: it evicts instead. */
+  reservedBytes(policy: KeyspacePolicy): number {
+    return evictionPolicyOf(policy) === 'noeviction' ? (this.#bytesByDb.get(policy.db) ?? 0) : 0;
+  }
+
+  add(db: number, count: number, mutationOf: (index: number) => Mutation): void {
+    let bytes = this.#bytesByDb.get(db) ?? 0;
+    for (let i = 0; i < count; i++) bytes += admittedBytesOf(mutationOf(i));
+    this.#bytesByDb.set(db, bytes);
+  }
+
+  started(db: number, mutation: Mutation): void {
+    const bytes = admittedBytesOf(mutation);
+    if (bytes > 0) this.#bytesByDb.set(db, this.#bytesByDb.get(db)! - bytes);
   }
 }

@@ -1,6 +1,11 @@
-import { knownCommand } from '../../commands/execution/command-lookup.ts';
-import { DIRECT_HANDLERS } from '../direct/all-handlers.ts';
-import { DirectReply, type DirectValue, OK } from '../direct/direct-handler.ts';
+import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import { knownCommand, TABLE } from '../../commands/execution/command-lookup.ts';
+import { type DirectHandler, DirectReply, type DirectValue, OK } from '../direct/direct-handler.ts';
+import { HASH_HANDLERS } from '../direct/hashes.ts';
+import { LIST_HANDLERS } from '../direct/lists.ts';
+import { SET_HANDLERS } from '../direct/sets.ts';
+import { STREAM_HANDLERS } from '../direct/streams.ts';
+import { STRING_HANDLERS } from '../direct/strings.ts';
 import { numberArgument, type RedisLibrary, STEPS_PER_SHORT_CALL, stepsOfArgument } from '../scripts/redis-library.ts';
 import { isError, pushReply } from '../scripts/reply-to-lua.ts';
 import type { Callee } from '../scripts/script-host.ts';
@@ -9,6 +14,12 @@ import { LuaString } from './lua-string.ts';
 import { fallBack, meter, STEPS } from './meter.ts';
 import { type LuaFunction, LuaTable, type Value } from './table.ts';
 import type { ValueStack } from './value-stack.ts';
+
+const BY_NAME = { ...STRING_HANDLERS, ...HASH_HANDLERS, ...LIST_HANDLERS, ...SET_HANDLERS, ...STREAM_HANDLERS };
+
+export const DIRECT_HANDLERS: ReadonlyMap<RegisteredCommand, DirectHandler> = new Map(
+  Object.entries(BY_NAME).map(([name, handler]) => [TABLE.lookup(Buffer.from(name))!, handler]),
+);
 
 /** `redis.call` or `redis.pcall` for compiled code. The arguments bypass the stack, and any error falls back. */
 export function commandCall(redis: RedisLibrary, stack: ValueStack, raises: boolean): LuaFunction {

@@ -9,15 +9,25 @@ import { OpenExpiringHash } from '../../types/collections/field-expiry/open-expi
 import type { OpenHash } from '../../types/collections/open-hash.ts';
 import type { Dataset } from '../../types/dataset/dataset.ts';
 import { expiredUntil } from '../../types/dataset/deadline-times.ts';
+import type { JsonNode } from '../../types/json/text/json-node.ts';
 import { fail } from '../errors.ts';
 import type { Expression } from '../expression/parse-expression.ts';
+import { asPoint, coordinatesIn } from '../point.ts';
 import type { Field, Location } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
 import { LANGUAGES } from '../text/stems.ts';
 import { asNumber, isTrue, type Row, type Value } from '../value.ts';
 import { encodeVector, type VectorSpec, vectorBytes } from '../vector/vector-spec.ts';
-import { checkKind, isPortable, validated } from './field-values.ts';
 import { StoredJson, textOfNode } from './stored-json.ts';
+
+const MAX_PORTABLE_POINT_BYTES = 128;
+
+const USES_OF_KIND: Partial<Record<JsonNode['kind'], string>> = {
+  string: 'String type can represent only TEXT, TAG, GEO or GEOMETRY field',
+  number: 'Numeric type can represent only NUMERIC field',
+  boolean: 'Boolean type can represent only TAG field',
+  object: 'Object type can represent only GEOMETRY fields',
+};
 
 /** The numbers or strings of a field, or the bytes of its vectors; null if the document lacks the field. */
 export type FieldValues = readonly (number | string)[] | null;
@@ -214,4 +224,36 @@ function holds(filter: Expression, row: Row): boolean {
     if (error instanceof CommandError) return false;
     throw error;
   }
+}
+
+/** @param isListed whether the value is in an array, or one of several matches. @throws CommandError */
+function checkKind({ type }: Field, { kind }: JsonNode, isListed: boolean): void {
+  if (kind === (type === 'NUMERIC' ? 'number' : 'string') || (type === 'TAG' && kind === 'boolean')) return;
+  if (!isListed) fail(`SEARCH_JSON_TYPE_INVALID Invalid JSON type: ${USES_OF_KIND[kind]}`);
+  fail(`SEARCH_VALUE_BAD ${type} fields can only contain ${type === 'NUMERIC' ? 'numeric' : 'strings'} or nulls`);
+}
+
+/** @throws CommandError */
+function validated({ type, vector }: Field, text: string): number | string {
+  if (type === 'NUMERIC')
+    return asNumber(text) ?? fail(`SEARCH_NUMERIC_VALUE_INVALID Invalid numeric value: '${text}'`);
+  if (type === 'GEO' && asPoint(text) === undefined) {
+    if (text.length > MAX_PORTABLE_POINT_BYTES)
+      fail(`SEARCH_PARSE_ARGS Geo string cannot be longer than ${MAX_PORTABLE_POINT_BYTES} bytes`);
+    const { longitude, latitude } = coordinatesIn(text) ?? fail('SEARCH_PARSE_ARGS Invalid geo string');
+    fail(`SEARCH_GEO_COORDINATES_INVALID Invalid geo coordinates: ${longitude.toFixed(6)}, ${latitude.toFixed(6)}`);
+  }
+  if (vector !== undefined && text.length !== vectorBytes(vector))
+    fail(
+      `SEARCH_VECTOR_BLOB_SIZE_MISMATCH Could not add vector with blob size ${text.length} (expected size ${vectorBytes(vector)})`,
+    );
+  return text;
+}
+
+/** Whether Redis accepts a valid value too. It refuses padded points, and numbers that overflow or underflow. */
+function isPortable({ type }: Field, text: string): boolean {
+  if (type === 'GEO') return text.length <= MAX_PORTABLE_POINT_BYTES && /^[^\s,]+[ ,] *[^\s,]+$/.test(text);
+  if (type !== 'NUMERIC') return true;
+  const number = asNumber(text);
+  return /^\S/.test(text) && ((Number.isFinite(number) && number !== 0) || !/^[^ep]*[1-9]/i.test(text));
 }

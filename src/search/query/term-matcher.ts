@@ -8,7 +8,6 @@ import type { TermIndex } from '../index/term-index.ts';
 import { visitOccurrences } from '../index/text-index.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import type { Field } from '../schema/field.ts';
-import { isWithinEdits } from '../text/edit-distance.ts';
 import { STEM_MARK } from '../text/stems.ts';
 import { fromUtf8 } from '../text/unicode.ts';
 import { wordsOf } from '../text/words.ts';
@@ -202,4 +201,19 @@ export function anyWord(
         }
       },
   };
+}
+
+/** Whether the Levenshtein distance of two words is at most `max`, which must be small. */
+function isWithinEdits(a: string, b: string, max: number): boolean {
+  if (Math.abs(a.length - b.length) > max) return false;
+  let same = 0;
+  while (same < a.length && a[same] === b[same]) same++;
+  if (same === a.length || same === b.length) return true;
+  if (max === 0) return false;
+  const [restOfA, restOfB] = [a.slice(same + 1), b.slice(same + 1)];
+  return (
+    isWithinEdits(restOfA, restOfB, max - 1) ||
+    isWithinEdits(restOfA, b.slice(same), max - 1) ||
+    isWithinEdits(a.slice(same), restOfB, max - 1)
+  );
 }

@@ -13,7 +13,7 @@ import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from './bloc
 import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from './blocked-clients/readiness.ts';
 import type { RunCommand } from './blocked-clients/undo-parts.ts';
 import { UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from './blocked-clients/undoable-pops.ts';
-import { checkStream, deliverEvents, restartFeeds, trimOutbox } from './change-feeds/feed-commands.ts';
+import { FeedEvent } from './change-feeds/events.ts';
 import { loadKeys } from './load-keys.ts';
 import { GRANT_STEPS } from './requests/grants.ts';
 import {
@@ -198,4 +198,39 @@ function removeSome(executor: Executor, key: Buffer, limit: number): number {
     else executor.keys.dataset.collections.expiringHashes.delete(key);
   });
   return removed;
+}
+
+// The handlers of the internal commands of change feeds.
+
+function checkStream({ keys, feedAdmin }: ShardCommandContext, [, key]: readonly Buffer[]): void {
+  const refusal = feedAdmin.refusalOf(key!);
+  if (refusal === undefined) keys.reply.ok();
+  else keys.reply.error(refusal);
+}
+
+function* deliverEvents(
+  { keys, feeds, pause }: ShardCommandContext,
+  [, , id, sender, first, ...chunks]: readonly Buffer[],
+): Steps<void> {
+  const feed = feeds.find(String(id));
+  // The sender tries again until both shards have the same definitions.
+  if (feed === undefined) return keys.reply.error('UNAVAILABLE no such feed');
+  for (const _ of feed.receive(String(sender), { first: Number(first), chunks })) yield* pause();
+  keys.reply.ok();
+}
+
+function trimOutbox({ keys, feeds }: ShardCommandContext, [, id, sender, next]: readonly Buffer[]): void {
+  const feed = feeds.find(String(id));
+  if (feed?.sender === String(sender)) feed.outbox.removeBefore(Number(next));
+  keys.reply.ok();
+}
+
+function restartFeeds({ keys, feeds, shard }: ShardCommandContext, [, generation]: readonly Buffer[]): void {
+  keys.reply.ok();
+  if (shard.feedGeneration.get() === Number(generation)) return;
+  shard.feedGeneration.set(generation!);
+  for (const feed of feeds.all) {
+    feed.outbox.delete();
+    feeds.recorder.add(feed, FeedEvent.rescan);
+  }
 }

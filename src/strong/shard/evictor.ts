@@ -9,6 +9,7 @@ import { CHECKPOINT_KEY, isOfRestore, REDELIVERY_KEY } from '../../protocol/redi
 import type { Headroom } from '../../search/index/headroom.ts';
 import type { RecordStore } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
+import type { Databases } from '../../types/dataset/databases.ts';
 import { type Dataset, KEY_BYTES } from '../../types/dataset/dataset.ts';
 import { dueMsOf } from '../../types/dataset/deadline-times.ts';
 import type { ChangeFeed } from '../machine/change-feeds/change-feed.ts';
@@ -18,7 +19,9 @@ import type { Group } from '../member/group.ts';
 import { StreamTrimmer } from './change-feeds/stream-trimmer.ts';
 import { trimsInCache } from './change-feeds/stream-trims.ts';
 import { KeyBudget } from './key-budget.ts';
-import { limitOfKeys } from './limit-of-keys.ts';
+
+/** Added to the size of the keys, so that the fixed cost of an index does not pass for the cost of its first keys. */
+const DAMPING_SHARE = 1 / 64;
 
 /** Eviction starts and stops at these shares of the limit. The gap lets one log entry serve many writes. */
 export const START_SHARE = 63 / 64;
@@ -273,4 +276,16 @@ function sourceOf(
       };
     },
   };
+}
+
+/**
+ * The part of a shard's memory limit that its keys may fill. Replicas differ in the size of their indexes, so the
+ * leader's decide. Keys are indexed only after their entry, so the free memory is divided in the current proportion.
+ */
+function limitOfKeys(limitBytes: number, databases: Databases): number {
+  const keyBytes = databases.shared.bytes;
+  const indexBytes = databases.sum(dataset => dataset.indexBytes);
+  const freeBytes = Math.max(0, limitBytes - keyBytes - indexBytes);
+  const indexShare = indexBytes / (indexBytes + keyBytes + DAMPING_SHARE * limitBytes);
+  return Math.max(1, limitBytes - indexBytes - Math.floor(indexShare * freeBytes));
 }

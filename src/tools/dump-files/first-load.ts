@@ -8,8 +8,11 @@ import type { RedisFilePorts, RunningNode } from '../../io/startup/run-node.ts';
 import type { DumpKind } from '../../lib/ports/dump-files.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { type DataFiles, loadFiles } from '../import/load-files.ts';
+import { LocalConnection } from '../local-connection.ts';
+import { requestsOver } from '../redis-client/connection-pool.ts';
+import type { Reply } from '../redis-client/resp-client.ts';
+import { progressOf, shardsIn } from '../redis-client/shard-list.ts';
 import { isInterruption } from '../redis-client/transient-errors.ts';
-import { divideKeyspace } from './divide-keyspace.ts';
 import { DumpDirectory } from './dump-directory.ts';
 import { digestOf, findRedisFiles, fingerprintOf } from './redis-files.ts';
 import { readServerState, type ServerState, siblingWith, writeServerState } from './server-state.ts';
@@ -20,6 +23,9 @@ const RETRY_MS = 1_000;
 const NO_FILES: DataFiles = { paths: [], isAppendOnly: false, allowsTruncation: false };
 const REMEDY =
   'the files are unchanged. Correct this and start again, or start empty with load-redis-files no and use coterie import';
+
+const DIVISION_POLL_MS = 100;
+const REPORT_MS = 5_000;
 
 /**
  * Loads the files of Redis into a new cluster, exactly once.
@@ -215,5 +221,34 @@ async function explained(step: () => Promise<void>): Promise<void> {
     if (!(error instanceof Failure) && !isSystemError) throw error;
     const lines = error instanceof Failure ? error.lines : [error.message];
     throw new Failure(1, ...lines.map(line => `cannot load the files of Redis: ${line}`), REMEDY);
+  }
+}
+
+/**
+ * Divides the keyspace of a new cluster before a snapshot is loaded, which may not fit into one node.
+ *
+ * @throws Failure
+ */
+async function divideKeyspace(node: RunningNode, shards: number, log: Log, signal: AbortSignal): Promise<void> {
+  const connection = LocalConnection.ofText(node, signal);
+  const send = requestsOver(connection, 'this node');
+  const call = async (...args: readonly string[]): Promise<Reply> => {
+    const [reply] = await send([['COTERIE', ...args]]);
+    if (reply instanceof Error) throw new Failure(1, `this node replied ${reply.message}`).causedBy(reply);
+    return reply!;
+  };
+  try {
+    node.core.initialLoad.allowShards();
+    await call('RESHARD', '0', String(shards));
+    for (let reportedMs = performance.now(); ; await sleep(DIVISION_POLL_MS, undefined, { signal })) {
+      const list = shardsIn(await call('SHARDS', '0'));
+      const progress = list.wanted === shards ? progressOf(list) : list.problem || 'starting';
+      if (progress === undefined) return;
+      if (performance.now() - reportedMs < REPORT_MS) continue;
+      reportedMs = performance.now();
+      log.info('dividing the keyspace before the load', { shards, progress });
+    }
+  } finally {
+    connection.close();
   }
 }

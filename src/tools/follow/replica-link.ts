@@ -193,7 +193,7 @@ export class ReplicaLink {
   /**
    * Reports the applied offset, so that `WAIT` and `INFO replication` on the source refer to the cluster's data.
    *
-   * @param isExact false for one byte less; `acknowledger.ts` has the reason.
+   * @param isExact false for one byte less; `Acknowledger` has the reason.
    */
   acknowledge(isExact = false): void {
     if (!this.isStreaming) return;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { DIRECT_HANDLERS } from '../../../src/scripting/direct/all-handlers.ts';
+import { DIRECT_HANDLERS } from '../../../src/scripting/compiled/command-call.ts';
 import { DirectReply } from '../../../src/scripting/direct/direct-handler.ts';
 import { CommandMemory } from '../../../src/types/dataset/command-memory.ts';
 import { SLOW, seedCount } from '../../support/long.ts';

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
+import { refuseUnfinishedImport } from '../../../src/tools/export.ts';
 import { ClusterConnection } from '../../../src/tools/follow/cluster-connection.ts';
-import { refuseUnfinishedImport } from '../../../src/tools/follow/unfinished-import.ts';
 import { FakeCluster, fields } from '../../cli/fake-cluster.ts';
 import { until } from '../../support/until.ts';
 

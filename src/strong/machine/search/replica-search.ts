@@ -27,17 +27,22 @@ import {
   type ShardOperation,
 } from '../../../search/shard-operations.ts';
 import { readIndex } from '../../../search/shard-query.ts';
+import { scanPositionOf, slotAt } from '../../../storage/operations/key-page.ts';
 import type { Databases } from '../../../types/dataset/databases.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
 import { RECORD_BYTES } from '../../../types/dataset/disk-quota.ts';
 import { requireDisk } from '../../../types/dataset/require-disk.ts';
-import { ALL_SLOTS, isSharded, ROOT_SHARD } from '../shards/shard-map.ts';
+import { ALL_SLOTS, includesSlot, isSharded, ROOT_SHARD } from '../shards/shard-map.ts';
 import type { ShardState } from '../shards/shard-state.ts';
 import { SlotGuard } from '../shards/slot-guard.ts';
+import { compareKeys, keysIn, type SlotKey } from '../shards/slot-keys.ts';
 import type { SideEffects } from '../side-effects.ts';
-import { candidateKeys } from './candidate-keys.ts';
 import { isFull, type SearchPorts, SearchQueue } from './search-queue.ts';
 import type { ShardSearch } from './shard-search.ts';
+
+/** Bounds the list of keys, which is sorted in one step: about 30,000 short ones. */
+const MAX_LISTED_BYTES = 8 << 20;
+const LISTED_KEY_BYTES = 256;
 
 export interface ReplicaSearchPorts extends Pick<IndexPorts, 'stemmer' | 'log' | 'graphs'>, SearchPorts {
   /** The number of the keyspace's first database. */
@@ -267,4 +272,36 @@ export class ReplicaSearch {
     shard.catalog = kept;
     if (isSharded(shard.map)) shard.markScriptsChanged();
   }
+}
+
+/**
+ * At least these keys, in the order of `keysIn`. So replicas visit them alike, whether or not they can list them.
+ *
+ * @param names undefined for all keys.
+ */
+function* candidateKeys(
+  dataset: Dataset,
+  names: Iterable<string> | undefined,
+  slots: readonly SlotRange[],
+): Steps<Iterable<SlotKey>> {
+  const listed = names && (yield* inScanOrder(dataset, names));
+  const keysOf = (range: SlotRange): Iterable<SlotKey, undefined> =>
+    listed?.filter(({ position }) => includesSlot(range, slotAt(position))) ?? keysIn(dataset, range);
+  return slots.values().flatMap(keysOf);
+}
+
+/** @returns undefined if there are too many. */
+function* inScanOrder({ store }: Dataset, names: Iterable<string>): Steps<readonly SlotKey[] | undefined> {
+  const keys = new Map<string, SlotKey>();
+  const pace = new Pace();
+  let bytes = 0;
+  for (const name of names) {
+    bytes += LISTED_KEY_BYTES + 2 * name.length;
+    if (bytes > MAX_LISTED_BYTES) return undefined;
+    const key = Buffer.from(name, 'latin1');
+    const { slot, hash } = store.seek(key);
+    keys.set(name, { key, position: scanPositionOf(slot, hash) });
+    if (pace.spend(2 * COST.record)) yield;
+  }
+  return [...keys.values()].sort(compareKeys);
 }
