@@ -24,8 +24,6 @@ import { type RedisUrl, type Request, RespConnection, sendRequests, throwOnError
 import { transientKindOf } from './redis-client/transient-errors.ts';
 import { RestoreTarget } from './restore/restore-target.ts';
 
-const TIMEOUT_MS = 60_000;
-
 const HEADER_BYTES = 9;
 
 /** The chunks of an RDB file. @throws Failure */
@@ -178,7 +176,7 @@ async function exportRunning(
 
 /** A Redis that evicts acknowledges every write, whether or not the keys fit. @returns NaN if it does not tell. */
 async function evictedKeysOf(connection: RespConnection): Promise<number> {
-  const [info] = await connection.send([['INFO', 'stats']], TIMEOUT_MS).catch(() => []);
+  const [info] = await connection.send([['INFO', 'stats']]).catch(() => []);
   return Number(/^evicted_keys:(\d+)/m.exec(String(info))?.[1]);
 }
 
@@ -188,9 +186,9 @@ async function logIn(
   { address, login }: RedisUrl,
 ): Promise<{ readonly info: string; readonly supportsFieldExpiry: boolean }> {
   try {
-    throwOnError(await connection.send([...login, ['PING']], TIMEOUT_MS));
+    throwOnError(await connection.send([...login, ['PING']]));
     // Without arguments, a command that exists is rejected for those.
-    const [info, probe] = await connection.send([['INFO', 'keyspace'], ['HPEXPIREAT']], TIMEOUT_MS);
+    const [info, probe] = await connection.send([['INFO', 'keyspace'], ['HPEXPIREAT']]);
     return { info: String(info), supportsFieldExpiry: !String(probe).includes('unknown command') };
   } catch (error) {
     throw new Failure(1, `${formatAddress(address)}: ${(error as Error).message}`);
@@ -216,9 +214,7 @@ export async function refuseUnfinishedImport(
     ['GET', CHECKPOINT_KEY],
   ]);
   if (reads.length === 0) return;
-  const replies = await sendRequests(address, [...login, ...reads], TIMEOUT_MS).catch(error =>
-    noResponse(address, error),
-  );
+  const replies = await sendRequests(address, [...login, ...reads]).catch(error => noResponse(address, error));
   const unavailable = replies.slice(login.length).find(reply => transientKindOf(reply) === 'unavailable');
   if (unavailable instanceof Error) throw new Failure(1, `${formatAddress(address)}: ${unavailable.message}`);
   for (const text of replies.slice(login.length).filter((_, i) => i % 2 === 1)) {

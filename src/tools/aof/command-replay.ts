@@ -2,7 +2,7 @@ import { totalLength } from '../../lib/sum.ts';
 import type { FencedWriter, WriteOutcome } from '../fenced-writer.ts';
 import { DamagedFile } from '../import/damaged-file.ts';
 import { refusedChanges } from '../index-transfer.ts';
-import type { Request } from '../redis-client/resp-client.ts';
+import { type Request, withoutArguments, wordOf } from '../redis-client/resp-client.ts';
 import { withPostponedExpiry } from './postponed-expiry.ts';
 import { setsFieldExpiry, withPostponedFields } from './postponed-fields.ts';
 import { replayable } from './replayable.ts';
@@ -52,7 +52,7 @@ export class CommandReplay {
 
   /** @throws Failure */
   async add(args: readonly Buffer[], offset: number): Promise<void> {
-    const logged = { name: args[0]!.toString('latin1', 0, 64).toUpperCase(), args, offset };
+    const logged = { name: wordOf(args[0]), args, offset };
     if (logged.name === 'MULTI') this.#transaction = [];
     else if (logged.name === 'EXEC') {
       // No client can see the steps, so they need not stay in one transaction, whose size is limited.
@@ -85,8 +85,7 @@ export class CommandReplay {
     if (failed === undefined) return;
     // A failure of the whole batch is reported at its first command.
     const { name, offset } = (batch.find(({ request }) => request === failed.request) ?? batch[0]!).logged;
-    // The error for an unknown command quotes its arguments, which are user data.
-    const error = failed.error.message.replace(/, with args beginning with.*/s, '');
+    const error = withoutArguments(failed.error.message);
     const advice = error.includes(' MiB') ? '; if Redis no longer has that value, run BGREWRITEAOF there first' : '';
     const message = `${this.#path}: ${name} at byte ${offset} failed: ${error}${advice}`;
     throw new DamagedFile(this.#path, offset, message).causedBy(failed.error);

@@ -2,7 +2,7 @@
 // life, or change the key and keep its expiry. A node cannot stop its clock, so a replay postpones every expiry by
 // centuries, and moves them all back at the end.
 
-import type { Reply, Request } from '../redis-client/resp-client.ts';
+import { type Reply, type Request, wordOf } from '../redis-client/resp-client.ts';
 
 /** About 1,100 years. */
 export const DELAY_MS = 2 ** 45;
@@ -52,11 +52,10 @@ export function withPostponedExpiry(name: string, args: readonly Buffer[]): Requ
     const { unitMs, isRelative } = TIME_FORMS[form];
     return String(postponed(Number(String(args[index])) * unitMs + (isRelative ? Date.now() : 0)));
   };
-  const wordAt = (index: number): string => args[index]!.toString('latin1', 0, 16).toUpperCase();
   /** The expiry among the options of `SET` from this index on. */
   const expiryFrom = (index: number): Request => {
-    for (let at = index; at < args.length; at += COMPARISON.test(wordAt(at)) ? 2 : 1) {
-      const word = wordAt(at);
+    for (let at = index; at < args.length; at += COMPARISON.test(wordOf(args[at])) ? 2 : 1) {
+      const word = wordOf(args[at]);
       if (word === 'KEEPTTL') return [word];
       if (word in TIME_FORMS) return ['PXAT', timeAt(at + 1, word as TimeForm)];
     }
@@ -73,8 +72,8 @@ export function withPostponedExpiry(name: string, args: readonly Buffer[]): Requ
     const end = 2 + 2 * Number(String(key));
     return ['MSETEX', ...args.slice(1, end), ...expiryFrom(end)];
   }
-  if ((name === 'RESTORE' || name === 'RESTORE-ASKING') && wordAt(2) !== '0') {
-    const isAbsolute = args.some((_, i) => i > 3 && wordAt(i) === 'ABSTTL');
+  if ((name === 'RESTORE' || name === 'RESTORE-ASKING') && wordOf(args[2]) !== '0') {
+    const isAbsolute = args.some((_, i) => i > 3 && wordOf(args[i]) === 'ABSTTL');
     return ['RESTORE', key, timeAt(2, isAbsolute ? 'PXAT' : 'PX'), value, 'REPLACE', 'ABSTTL'];
   }
   return request;

@@ -1,7 +1,7 @@
 // Does for hash fields what `postponed-expiry.ts` does for keys.
 
 import { MAX_FIELD_EXPIRY_MS } from '../../protocol/rdb/expiring-hashes.ts';
-import type { Request } from '../redis-client/resp-client.ts';
+import { type Request, wordOf } from '../redis-client/resp-client.ts';
 import { DELAY_MS, isPostponed, postponed, type Send, sendAny } from './postponed-expiry.ts';
 
 /**
@@ -10,16 +10,16 @@ import { DELAY_MS, isPostponed, postponed, type Send, sendAny } from './postpone
  */
 export function withPostponedFields(name: string, request: Request): Request {
   const timeAt = (index: number): string =>
-    String(Math.min(postponed(Number(wordAt(request, index))), MAX_FIELD_EXPIRY_MS));
+    String(Math.min(postponed(Number(wordOf(request[index]))), MAX_FIELD_EXPIRY_MS));
   if (name === 'HPEXPIREAT' && request.length > 2) return request.with(0, name).with(2, timeAt(2));
   if (name !== 'HSETEX') return request;
   let [expiry, fields]: [Request, Request] = [[], []];
   for (let at = 2; at < request.length; at++) {
-    const word = wordAt(request, at);
+    const word = wordOf(request[at]);
     if (word === 'KEEPTTL') expiry = [word];
     else if (word === 'PXAT') expiry = [word, timeAt(++at)];
     else if (word === 'FIELDS') {
-      fields = request.slice(at, at + 2 + 2 * Math.max(0, Number(wordAt(request, at + 1)) || 0));
+      fields = request.slice(at, at + 2 + 2 * Math.max(0, Number(wordOf(request[at + 1])) || 0));
       at += fields.length - 1;
     } else if (!/^F?[NX]X$/.test(word)) return request;
   }
@@ -68,11 +68,4 @@ async function restoreHashes(send: Send, keys: readonly Buffer[]): Promise<void>
     );
     scans = pages.filter(({ cursor }) => cursor !== '0');
   }
-}
-
-/** A keyword or number, in upper case. */
-function wordAt(request: Request, index: number): string {
-  return Buffer.from(request[index]?.slice(0, 32) ?? '')
-    .toString('latin1')
-    .toUpperCase();
 }

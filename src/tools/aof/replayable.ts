@@ -1,7 +1,7 @@
 import { runAllSteps } from '../../lib/steps.ts';
 import { contentHash } from '../../types/streams/content-hash.ts';
 import { replayableOnIndex } from '../index-transfer.ts';
-import type { Request } from '../redis-client/resp-client.ts';
+import { type Request, wordOf } from '../redis-client/resp-client.ts';
 import { MAX_ARGUMENT_BYTES } from '../value-parts.ts';
 
 /** Commands that take any number of elements: the index of the first element, and the arguments of each. */
@@ -32,9 +32,6 @@ const STREAM_OPTIONS: Readonly<Record<string, number>> = {
   IDMPAUTO: 1,
   IDMP: 2,
 };
-
-/** Longer than any option. */
-const MAX_WORD_BYTES = 16;
 
 /** Before Redis 8, a `JSON.DEL` that empties the root keeps the key. */
 const DELETE_KEEPING_ROOT = `
@@ -141,10 +138,4 @@ function addAndTrim(request: Request): readonly Request[] {
     ['XIDMPRECORD', key, producer, message ?? hashOfEntry(), entry[0]!],
   ];
   return given('MAXLEN', 'MINID').length === 0 ? requests : [...requests, ['XTRIM', key, ...trim]];
-}
-
-function wordOf(argument: Request[number] | undefined): string {
-  return argument === undefined || argument.length > MAX_WORD_BYTES
-    ? ''
-    : Buffer.from(argument).toString('latin1').toUpperCase();
 }

@@ -10,7 +10,7 @@ import { refusedChanges } from '../index-transfer.ts';
 import { RdbReader } from '../rdb/rdb-reader.ts';
 import type { Spool } from '../rdb/spool.ts';
 import type { ListedKeyspace } from '../redis-client/keyspace-list.ts';
-import { type Reply, type Request, textOf } from '../redis-client/resp-client.ts';
+import { type Reply, type Request, textOf, withoutArguments } from '../redis-client/resp-client.ts';
 import { bytesOfStep, commandsOf, type Step, slotOfStep } from '../restore/restore-step.ts';
 import { RestoreTarget } from '../restore/restore-target.ts';
 import { batchesOf } from '../value-parts.ts';
@@ -203,6 +203,5 @@ function checkReplies(requests: readonly Request[], replies: readonly Reply<Buff
 /** Names the command and its first argument, usually the key. Other arguments are user data. */
 function describe([name, key = '']: Request, error: string): string {
   const shown = (arg: Request[number]) => Buffer.from(arg).toString('utf8', 0, MAX_SHOWN_BYTES);
-  const reason = error.replace(/, with args beginning with.*/s, '');
-  return `the cluster cannot run ${shown(name!).toUpperCase()} ${JSON.stringify(shown(key))}: ${reason}`;
+  return `the cluster cannot run ${shown(name!).toUpperCase()} ${JSON.stringify(shown(key))}: ${withoutArguments(error)}`;
 }

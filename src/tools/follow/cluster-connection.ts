@@ -17,7 +17,6 @@ import { errorCodeOf, transientKindOf } from '../redis-client/transient-errors.t
 import { READ_CLOCK, WriteDeadlines } from '../redis-client/write-deadlines.ts';
 
 const LOGIN_TIMEOUT_MS = 5_000;
-const TIMEOUT_MS = 60_000;
 const RETRY_MS = 250;
 const DISCOVERY_MS = 5_000;
 
@@ -90,7 +89,7 @@ export class ClusterConnection {
   async attempt(requests: readonly Request[], isProgress = true): Promise<readonly Reply<Buffer>[] | undefined> {
     if (this.#isClosed) throw new Failure(1, 'the import was stopped');
     try {
-      const replies = await (this.#connection ?? (await this.#connect())).send(requests, TIMEOUT_MS);
+      const replies = await (this.#connection ?? (await this.#connect())).send(requests);
       if (replies.some(reply => errorCodeOf(reply) === 'CROSSSLOT')) throw new Failure(1, SHARDED);
       const transient = replies.find(reply => transientKindOf(reply) !== undefined);
       if (transient !== undefined) throw transient;

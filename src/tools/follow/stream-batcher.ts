@@ -1,5 +1,5 @@
 import { totalLength } from '../../lib/sum.ts';
-import type { Request } from '../redis-client/resp-client.ts';
+import { type Request, wordOf } from '../redis-client/resp-client.ts';
 import type { StreamPosition } from './checkpoint.ts';
 import { isOnKeys, type TargetRequest, translate } from './translate.ts';
 
@@ -66,7 +66,7 @@ export class StreamBatcher {
 
   /** @param byteLength the command's size in the stream. @throws Failure */
   add(args: readonly Buffer[], byteLength: number): void {
-    const name = args[0]!.toString('latin1', 0, 64).toUpperCase();
+    const name = wordOf(args[0]);
     if (name !== 'PING') this.ackRequestOffset = name === 'REPLCONF' ? this.#offset : undefined;
     if (name === 'SELECT') this.#db = Number(String(args[1]));
     else if (name === 'MULTI' || name === 'EXEC') this.#isInTransaction = name === 'MULTI';

@@ -12,7 +12,6 @@ import { readValue } from './imported-value.ts';
 import type { Importer } from './importer.ts';
 import { quoted } from './omissions.ts';
 
-const TIMEOUT_MS = 60_000;
 const TTL_OF_MISSING_KEY = -2;
 
 /** The number of keys requested at once. It shrinks while values are large. */
@@ -85,7 +84,7 @@ async function importLibraries(source: Connection<Buffer>, importer: Importer): 
 
 /** The indexes of the selected database. Only Coterie's `FT.INFO` has a whole definition, so others are omitted. */
 async function readIndexes(source: Connection<Buffer>, db: number, importer: Importer): Promise<readonly SavedIndex[]> {
-  const [names] = await source.send([['FT._LIST']], TIMEOUT_MS).catch(failure);
+  const [names] = await source.send([['FT._LIST']]).catch(failure);
   // Other errors mean that the server or the keyspace has no search.
   if (names instanceof Error && (errorCodeOf(names) === 'NOPERM' || transientKindOf(names) !== undefined))
     importer.omitIndex(`any search indexes (${names.message})`);
@@ -105,7 +104,7 @@ async function readIndexes(source: Connection<Buffer>, db: number, importer: Imp
 
 /** @returns undefined if the server rejects the request. @throws Failure if it does not reply. */
 async function requestIfSupported(source: Connection<Buffer>, request: Request): Promise<Reply<Buffer> | undefined> {
-  const [reply] = await source.send([request], TIMEOUT_MS).catch(failure);
+  const [reply] = await source.send([request]).catch(failure);
   return reply instanceof Error ? undefined : reply;
 }
 
@@ -117,7 +116,7 @@ async function importBatch(
   importer: Importer,
 ): Promise<number> {
   const commands = ['PTTL', 'DUMP'].flatMap(command => keys.map(key => [command, key]));
-  const replies = await source.send([['TIME'], ...commands], TIMEOUT_MS).catch(failure);
+  const replies = await source.send([['TIME'], ...commands]).catch(failure);
   // Expiry times follow the source's clock, as in its RDB files, unless the user may not read it.
   const [seconds, microseconds] = Array.isArray(replies[0]) ? replies[0].map(Number) : [Date.now() / 1_000, 0];
   const nowMs = Math.round(seconds! * 1_000) + Math.floor(microseconds! / 1_000);
@@ -151,7 +150,7 @@ async function importBatch(
 
 /** @throws Failure if a request is rejected, or the server does not reply. */
 async function request(source: Connection<Buffer>, requests: readonly Request[]): Promise<readonly Reply<Buffer>[]> {
-  return source.send(requests, TIMEOUT_MS).then(throwOnError).catch(failure);
+  return source.send(requests).then(throwOnError).catch(failure);
 }
 
 function failure(error: Error): never {

@@ -8,6 +8,7 @@ import { slotOf } from '../../protocol/redis/slots.ts';
 import { BrokenCollectionError } from '../backup/stored-collection.ts';
 import { FeedTransfer } from '../feed-transfer.ts';
 import { createIndex, describeIndex } from '../index-transfer.ts';
+import { withoutArguments } from '../redis-client/resp-client.ts';
 import { isInterruption } from '../redis-client/transient-errors.ts';
 import type { RestoreTarget } from '../restore/restore-target.ts';
 import type { ChunkedValue } from '../value-parts.ts';
@@ -179,7 +180,7 @@ export class Importer {
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
       if (isInterruption(error)) this.interruption = error;
-      this.omitIndex(describeIndex(index, error.message.replace(/, with args beginning with.*/s, '')));
+      this.omitIndex(describeIndex(index, withoutArguments(error.message)));
     }
   }
 

@@ -27,7 +27,6 @@ import { KeyLoader } from './key-loader.ts';
 const CHUNK_BYTES = 512 << 10;
 const POLL_MS = 20;
 const REPORT_MS = 5_000;
-const TIMEOUT_MS = 60_000;
 
 export interface DataFiles {
   /** One RDB file, or the parts of an append-only file in order. */
@@ -137,7 +136,7 @@ export async function loadFiles(
  */
 async function deleteAll(connection: Connection<Buffer>, target: RestoreTarget, isSharded: boolean): Promise<void> {
   const read = async (...request: Request): Promise<Reply<Buffer>> => {
-    const [reply] = await connection.send([request], TIMEOUT_MS);
+    const [reply] = await connection.send([request]);
     if (reply instanceof Error) throw new Failure(1, `this node replied ${reply.message}`).causedBy(reply);
     return reply!;
   };
@@ -168,7 +167,7 @@ async function deleteAll(connection: Connection<Buffer>, target: RestoreTarget, 
 /** A flush keeps change feeds and their streams. @param connection only reads. @throws Failure */
 async function deleteFeeds(connection: Connection<Buffer>, target: RestoreTarget): Promise<void> {
   for (const db of target.keyspaces.keys()) {
-    const [, feeds] = await connection.send([['SELECT', String(db)], LIST_FEEDS, ['SELECT', '0']], TIMEOUT_MS);
+    const [, feeds] = await connection.send([['SELECT', String(db)], LIST_FEEDS, ['SELECT', '0']]);
     for (const stream of streamsIn(feeds!)) {
       await target.select(db);
       await target.request(['COTERIE', 'DELFEED', stream]);
@@ -184,7 +183,7 @@ async function restoreAllExpiries(
 ): Promise<void> {
   const send: Send = async requests => {
     if (!setsExpiry(requests[0]!) && !setsFieldExpiry(requests[0]!))
-      return throwOnError(await connection.send(requests, TIMEOUT_MS));
+      return throwOnError(await connection.send(requests));
     for (const request of requests) await target.add({ requests: [request], completesKey: false });
     await target.finish();
     return [];

@@ -14,8 +14,6 @@ import {
 import { importRunning } from './import-source.ts';
 import type { Importer } from './importer.ts';
 
-const TIMEOUT_MS = 60_000;
-
 /** A line of `CLUSTER NODES`. */
 export interface ClusterNode {
   readonly address: Endpoint;
@@ -31,11 +29,11 @@ export interface ClusterNode {
 export async function isRedisCluster({ address, login }: RedisUrl): Promise<boolean> {
   const connection = new RespConnection(address);
   try {
-    for (const request of login) throwOnError(await connection.send([request], TIMEOUT_MS));
-    const [info] = await connection.send([['INFO']], TIMEOUT_MS);
+    for (const request of login) throwOnError(await connection.send([request]));
+    const [info] = await connection.send([['INFO']]);
     if (typeof info === 'string')
       return (info.includes('coterie_version:') ? /^redis_mode:cluster/m : /^cluster_enabled:1/m).test(info);
-    return / myself,/.test(String(await connection.send([['CLUSTER', 'NODES']], TIMEOUT_MS)));
+    return / myself,/.test(String(await connection.send([['CLUSTER', 'NODES']])));
   } catch (error) {
     throw new Failure(1, `${formatAddress(address)}: ${(error as Error).message}`);
   } finally {
@@ -91,7 +89,7 @@ function layoutOf(masters: readonly ClusterNode[]): string {
 
 /** @throws Failure */
 async function nodesSeenBy({ address, login }: RedisUrl): Promise<readonly ClusterNode[]> {
-  const replies: readonly Reply[] = await sendRequests(address, [...login, ['CLUSTER', 'NODES']], TIMEOUT_MS).catch(
+  const replies: readonly Reply[] = await sendRequests(address, [...login, ['CLUSTER', 'NODES']]).catch(
     (error: Error) => [error],
   );
   const error = firstErrorIn(replies);

@@ -3,13 +3,12 @@ import type { SendRequests } from '../restore/restore-step.ts';
 import { type Connection, firstErrorIn, type Request } from './resp-client.ts';
 import { READ_CLOCK, type WriteDeadlines } from './write-deadlines.ts';
 
-const TIMEOUT_MS = 60_000;
 const MAX_CONNECTIONS = 64;
 
 /** @param name the server's, for messages. */
 export function requestsOver(connection: Connection, name: string): SendRequests {
   return requests =>
-    connection.send(requests, TIMEOUT_MS).catch((error: Error) => {
+    connection.send(requests).catch((error: Error) => {
       throw new Failure(1, `${name} stopped responding: ${error.message}`).causedBy(error);
     });
 }

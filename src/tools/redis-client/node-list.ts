@@ -3,7 +3,7 @@ import { parseAddress } from '../../config/address.ts';
 import { Failure } from '../../io/process/failure.ts';
 import { formatAddress } from '../../lib/ports/outbox.ts';
 import type { Endpoint } from './endpoint.ts';
-import { callNode, type Reply } from './resp-client.ts';
+import { callNode, type Reply, TIMEOUT_MS } from './resp-client.ts';
 
 const DISCOVERY_TIMEOUT_MS = 5_000;
 
@@ -11,7 +11,7 @@ const DISCOVERY_TIMEOUT_MS = 5_000;
 export type NodeEntry = ReadonlyMap<string, string>;
 
 /** Queries a node for the members of its cluster. @throws an Error with the reason if there is no valid reply. */
-export async function listNodes(address: Endpoint, timeoutMs: number): Promise<NodeEntry[]> {
+export async function listNodes(address: Endpoint, timeoutMs = TIMEOUT_MS): Promise<NodeEntry[]> {
   const list = await callNode(address, ['COTERIE', 'NODES'], timeoutMs);
   if (!Array.isArray(list)) throw new Error('the reply to COTERIE NODES is not a list');
   return list.map(toEntry);

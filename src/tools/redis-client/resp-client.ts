@@ -4,6 +4,11 @@ import { milliseconds } from '../../lib/milliseconds.ts';
 import { encodeRequest } from '../../protocol/resp/request-encoder.ts';
 import { authRequests, connectTo, type Endpoint } from './endpoint.ts';
 
+/** The default timeout of a call. */
+export const TIMEOUT_MS = 60_000;
+/** Longer than any keyword or number. */
+const MAX_WORD_BYTES = 64;
+
 /** A RESP2 reply. An error reply is an `Error`. */
 export type Reply<Text = string> = Text | number | null | Error | readonly Reply<Text>[];
 
@@ -11,7 +16,7 @@ export type Request = readonly (string | Uint8Array)[];
 
 /** Runs pipelined requests. Wait for the replies before the next call of `send`. */
 export interface Connection<Text = string> {
-  send(requests: readonly Request[], timeoutMs: number): Promise<readonly Reply<Text>[]>;
+  send(requests: readonly Request[], timeoutMs?: number): Promise<readonly Reply<Text>[]>;
   close(): void;
 }
 
@@ -62,7 +67,7 @@ export class RespConnection<Text extends string | Buffer = string> implements Co
    *
    * @throws the socket's error, or an Error that says what is wrong with the reply.
    */
-  send(requests: readonly Request[], timeoutMs: number): Promise<readonly Reply<Text>[]> {
+  send(requests: readonly Request[], timeoutMs = TIMEOUT_MS): Promise<readonly Reply<Text>[]> {
     return new Promise((resolve, reject) => {
       if (this.#failure !== undefined) return reject(this.#failure);
       const deadline = setTimeout(() => this.#fail(new Error(`no reply within ${milliseconds(timeoutMs)}`)), timeoutMs);
@@ -104,7 +109,7 @@ export class RespConnection<Text extends string | Buffer = string> implements Co
 export async function sendRequests(
   address: Endpoint,
   requests: readonly Request[],
-  timeoutMs: number,
+  timeoutMs?: number,
 ): Promise<readonly Reply[]> {
   const connection = new RespConnection(address);
   try {
@@ -117,6 +122,17 @@ export async function sendRequests(
 /** Logs in on a new connection and runs one request. @throws an Error for an error reply, or if there is none. */
 export async function callNode(address: Endpoint, request: Request, timeoutMs = 5_000): Promise<Reply> {
   return throwOnError(await sendRequests(address, [...authRequests(address), request], timeoutMs)).at(-1)!;
+}
+
+/** A command's name, a keyword or a number, in upper case. Empty if the argument is missing, or too long for one. */
+export function wordOf(argument: Request[number] | undefined): string {
+  if (argument === undefined || argument.length > MAX_WORD_BYTES) return '';
+  return Buffer.from(argument).toString('latin1').toUpperCase();
+}
+
+/** The text of an error reply, without the user data that the one for an unknown command quotes. */
+export function withoutArguments(error: string): string {
+  return error.replace(/, with args beginning with.*/s, '');
 }
 
 export function firstErrorIn(replies: readonly Reply<unknown>[]): Error | undefined {

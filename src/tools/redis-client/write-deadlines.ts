@@ -4,7 +4,7 @@ import { sum, totalLength } from '../../lib/sum.ts';
 import { causeOf } from '../../protocol/resp/partial-errors.ts';
 import { PAST_DEADLINE } from '../../storage/operations/outcome.ts';
 import { BatchAllowance } from './batch-allowance.ts';
-import type { Connection, Reply, Request } from './resp-client.ts';
+import { type Connection, type Reply, type Request, TIMEOUT_MS } from './resp-client.ts';
 import { transientKindOf } from './transient-errors.ts';
 
 /** The node that judges a deadline may have a slower clock: the default of `max-clock-drift`. */
@@ -30,7 +30,7 @@ export class WriteDeadlines {
     if (typeof clock !== 'number') return connection;
     /** The node's time minus the local one. */
     let offsetMs = clock - performance.now();
-    const send: Connection<Text>['send'] = async (requests, timeoutMs) => {
+    const send: Connection<Text>['send'] = async (requests, timeoutMs = TIMEOUT_MS) => {
       while (this.#isStopping) await sleep(POLL_MS);
       const sentMs = performance.now();
       const sent = this.#allowance.begin(sum(requests.map(totalLength)), sentMs);

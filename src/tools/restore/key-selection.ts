@@ -8,8 +8,6 @@ import { authRequests, type Endpoint, STANDALONE } from '../redis-client/endpoin
 import { keyspacesIn } from '../redis-client/keyspace-list.ts';
 import { RespConnection, throwOnError } from '../redis-client/resp-client.ts';
 
-const TIMEOUT_MS = 60_000;
-
 /** The keys to restore; by default all. */
 export interface KeySelection {
   readonly db?: number;
@@ -79,11 +77,11 @@ async function findKey(
   address: Endpoint,
   { db: fromDb, toDb: only = fromDb, match = ['*'] }: KeySelection,
 ): Promise<{ readonly db: number; readonly key: string } | undefined> {
-  const replies = await connection.send([...authRequests(address), ['COTERIE', 'KEYSPACES'], STANDALONE], TIMEOUT_MS);
+  const replies = await connection.send([...authRequests(address), ['COTERIE', 'KEYSPACES'], STANDALONE]);
   const keyspaces = keyspacesIn(throwOnError(replies.slice(0, -1)).at(-1)!);
   for (const db of only === undefined ? keyspaces.keys() : [only]) {
     // These survive a flush, and hold nothing that a client has written.
-    const streams = streamsIn((await connection.send([['SELECT', String(db)], LIST_FEEDS], TIMEOUT_MS))[1]!);
+    const streams = streamsIn((await connection.send([['SELECT', String(db)], LIST_FEEDS]))[1]!);
     for (const pattern of match) {
       let cursor = '0';
       do {
@@ -91,7 +89,7 @@ async function findKey(
           ['SELECT', String(db)],
           ['SCAN', cursor, 'MATCH', Buffer.from(pattern), 'COUNT', '1000'],
         ];
-        const [, page] = throwOnError(await connection.send(requests, TIMEOUT_MS));
+        const [, page] = throwOnError(await connection.send(requests));
         const [next, keys] = page as readonly [string, readonly string[]];
         const key = keys.find(each => !each.startsWith(RESTORE_PREFIX) && !streams.includes(each));
         if (key !== undefined) return { db, key };

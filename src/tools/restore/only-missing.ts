@@ -9,8 +9,6 @@ import { listNodes, noResponse } from '../redis-client/node-list.ts';
 import { type Request, sendRequests } from '../redis-client/resp-client.ts';
 import type { Step } from './restore-step.ts';
 
-const TIMEOUT_MS = 60_000;
-
 /** Lua's `unpack` returns fewer than 8,000 values. */
 const MAX_ARGUMENTS = 7_000;
 
@@ -57,7 +55,7 @@ export async function refuseConcurrentCoordinators(
 ): Promise<void> {
   const leaderless = [...written].filter(([, { isStrong }]) => !isStrong);
   if (leaderless.length === 0) return;
-  const nodes = await listNodes(address, TIMEOUT_MS).catch((error: Error) => noResponse(address, error));
+  const nodes = await listNodes(address).catch((error: Error) => noResponse(address, error));
   const regions = new Set(nodes.map(node => node.get('region'))).size;
   for (const [db, { name, hasFirstCoordinator }] of leaderless) {
     if (nodes.length > 1 && (regions > 1 || !hasFirstCoordinator))
@@ -66,7 +64,7 @@ export async function refuseConcurrentCoordinators(
         `several nodes decide the writes to database ${db} (${name}), so --only-missing could replace a new value: choose another with --db or --to-db`,
       );
     const probe = [...authRequests(address), STANDALONE, ['SELECT', String(db)], ['EVAL', 'return 1', '0']];
-    const replies = await sendRequests(address, probe, TIMEOUT_MS).catch((error: Error) => noResponse(address, error));
+    const replies = await sendRequests(address, probe).catch((error: Error) => noResponse(address, error));
     const reply = replies.at(-1);
     if (reply instanceof Error)
       throw new Failure(1, `--only-missing needs scripts, but ${formatAddress(address)} replied ${reply.message}`);

@@ -17,7 +17,6 @@ import { READ_CLOCK, WriteDeadlines } from '../redis-client/write-deadlines.ts';
 import { StrongSender } from '../strong-sender.ts';
 import { bytesOfStep, RetryableError, type Step, sendPipelined } from './restore-step.ts';
 
-const TIMEOUT_MS = 60_000;
 /** The limits on steps and bytes in one batch. A larger step is sent alone. */
 const MAX_BATCH = 500;
 const MAX_BATCH_BYTES = 1 << 20;
@@ -121,7 +120,7 @@ export class RestoreTarget {
     const connection = new RespConnection(address);
     const login = authRequests(address);
     try {
-      const replies = await connection.send([...login, ['COTERIE', 'KEYSPACES'], READ_CLOCK, STANDALONE], TIMEOUT_MS);
+      const replies = await connection.send([...login, ['COTERIE', 'KEYSPACES'], READ_CLOCK, STANDALONE]);
       const keyspaces = keyspacesIn(throwOnError(replies.slice(0, -2)).at(-1)!);
       const name = formatAddress(address);
       if (isReadOnly) return RestoreTarget.#unfenced(connection, name, keyspaces);
@@ -139,7 +138,7 @@ export class RestoreTarget {
 
   /** Like `open`, over a connection that needs no authentication. Shards need a pool. */
   static async over(connection: Connection, name: string, pool?: ConnectionPool): Promise<RestoreTarget> {
-    const [list] = throwOnError(await connection.send([['COTERIE', 'KEYSPACES']], TIMEOUT_MS));
+    const [list] = throwOnError(await connection.send([['COTERIE', 'KEYSPACES']]));
     return RestoreTarget.#onNode(connection, name, keyspacesIn(list!), pool);
   }
 
