@@ -3,8 +3,8 @@ import type { Workload } from '../load.ts';
 import type { NodeProcess } from '../node-process.ts';
 import { DATABASES, STRONG } from '../outcome.ts';
 import { type Args, succeeded } from '../resp.ts';
-import type { Rng } from '../rng.ts';
-import { SHARED, type Stage } from '../stage.ts';
+import { SHARED } from '../stage.ts';
+import { StagedWorkload } from './staged-workload.ts';
 
 const PAUSE_MS = 200;
 
@@ -26,33 +26,25 @@ const SESSIONS: readonly ((name: string) => readonly Args[])[] = [
 ];
 
 /** Short connections that leave without cleaning up, some while they are blocked or in the middle of a command. */
-export class ConnectionChurn implements Workload {
+export class ConnectionChurn extends StagedWorkload implements Workload {
   readonly name = 'connection churn';
   #opened = 0;
-  readonly #stage: Stage;
-  readonly #rng: Rng;
-
-  constructor(stage: Stage, rng: Rng) {
-    this.#stage = stage;
-    this.#rng = rng;
-  }
 
   async step(): Promise<void> {
-    const ready = this.#stage.cluster.nodes.filter(node => node.isReady);
-    await Promise.all(ready.flatMap(node => SESSIONS.map(session => this.#visit(node, session))));
-    await this.#stage.watchdog.pause(PAUSE_MS);
+    await Promise.all(this.readyNodes.flatMap(node => SESSIONS.map(session => this.#visit(node, session))));
+    await this.stage.watchdog.pause(PAUSE_MS);
   }
 
   async #visit(node: NodeProcess, session: (typeof SESSIONS)[number]): Promise<void> {
-    const rng = this.#rng;
+    const rng = this.rng;
     const name = `${SHARED}churn:${this.#opened++}`;
     const connection = node.connect(rng.pick([...DATABASES, STRONG, STRONG]));
     // A tracking client may be told at any time to drop its whole cache.
     connection.onMessage = () => {};
     const replies = await connection.pipeline(session(name));
     connection.send([['BLPOP', name, '0']], rng.pick([0, 0.5, 1]));
-    await this.#stage.watchdog.pause(rng.between(0, 50));
+    await this.stage.watchdog.pause(rng.between(0, 50));
     await connection.leave(rng.pick(DEPARTURES));
-    if (replies.every(succeeded)) this.#stage.tally.add('churned connections');
+    if (replies.every(succeeded)) this.stage.tally.add('churned connections');
   }
 }

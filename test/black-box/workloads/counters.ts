@@ -6,6 +6,7 @@ import { type Rng, times } from '../rng.ts';
 import { sizeUpTo } from '../sizes.ts';
 import { SHARED, type Stage } from '../stage.ts';
 import { Finding } from '../watchdog.ts';
+import { StagedWorkload } from './staged-workload.ts';
 
 /** Commands that add 1 and return the sum. `size` is how large they make the value, where they can. */
 const INCREMENTS: readonly ((key: string, size: number) => Args)[] = [
@@ -33,15 +34,12 @@ interface Counter {
  * Increments in the strong keyspace, through all nodes in turn. Each counts exactly once, whichever replica answers. The
  * keys outlive every fault, unlike those of a compared client, so a replica that has gone wrong stays visible.
  */
-export class Counters implements Workload {
+export class Counters extends StagedWorkload implements Workload {
   readonly name = 'counters';
-  readonly #stage: Stage;
-  readonly #rng: Rng;
   readonly #counters: readonly Counter[];
 
   constructor(stage: Stage, rng: Rng) {
-    this.#stage = stage;
-    this.#rng = rng;
+    super(stage, rng);
     this.#counters = times(COUNTERS, i => {
       const size = rng.chance(0.5) ? sizeUpTo(rng, MAX_BYTES) : rng.between(1, MAX_BYTES / 4);
       return { increment: INCREMENTS[i % INCREMENTS.length]!(`${SHARED}counter:${i}`, size), last: 0, most: 0 };
@@ -49,13 +47,13 @@ export class Counters implements Workload {
   }
 
   async step(): Promise<void> {
-    const ready = this.#stage.cluster.nodes.filter(node => node.isReady);
-    if (ready.length > 0) await this.#increment(this.#rng.pick(ready), this.#rng.shuffled(this.#counters).slice(24));
-    await this.#stage.watchdog.pause(10);
+    const ready = this.stage.cluster.nodes.filter(node => node.isReady);
+    if (ready.length > 0) await this.#increment(this.rng.pick(ready), this.rng.shuffled(this.#counters).slice(24));
+    await this.stage.watchdog.pause(10);
   }
 
   async finish(): Promise<void> {
-    for (const node of this.#stage.cluster.nodes) await this.#increment(node, this.#counters);
+    for (const node of this.stage.cluster.nodes) await this.#increment(node, this.#counters);
   }
 
   async #increment(node: NodeProcess, counters: readonly Counter[]): Promise<void> {
@@ -70,7 +68,7 @@ export class Counters implements Workload {
           `${node.name} answered ${shownCommand(counter.increment)} with ${shown(replies[i])}; the sum must be from ${counter.last + 1} to ${counter.most}`,
         );
       counter.last = sum;
-      this.#stage.tally.add('increments');
+      this.stage.tally.add('increments');
     }
   }
 }

@@ -2,9 +2,10 @@ import type { Workload } from '../load.ts';
 import type { NodeProcess } from '../node-process.ts';
 import { outcomeOf, STRONG } from '../outcome.ts';
 import { shown } from '../resp.ts';
-import { type Rng, times } from '../rng.ts';
-import { SHARED, type Stage } from '../stage.ts';
+import { times } from '../rng.ts';
+import { SHARED } from '../stage.ts';
 import { Finding } from '../watchdog.ts';
+import { StagedWorkload } from './staged-workload.ts';
 
 /** Counts in a document, and adds each count to a scaling Bloom filter, which must have the one before. */
 const COUNT = `
@@ -17,26 +18,19 @@ const COUNT = `
   return {count, redis.call('BF.EXISTS', KEYS[2], math.max(1, count - 1))}`;
 
 /** JSON and Bloom filters, which the Redis of the comparison lacks. The final checks compare their replicas and backups. */
-export class Documents implements Workload {
+export class Documents extends StagedWorkload implements Workload {
   readonly name = 'documents';
-  readonly #stage: Stage;
-  readonly #rng: Rng;
   /** For each document: its last count, and the scripts that have run or may have run. */
   readonly #counts = times(4, () => ({ last: 0, most: 0 }));
 
-  constructor(stage: Stage, rng: Rng) {
-    this.#stage = stage;
-    this.#rng = rng;
-  }
-
   async step(): Promise<void> {
-    const ready = this.#stage.cluster.nodes.filter(node => node.isReady);
-    if (ready.length > 0) await this.#count(this.#rng.pick(ready));
-    await this.#stage.watchdog.pause(50);
+    const ready = this.readyNodes;
+    if (ready.length > 0) await this.#count(this.rng.pick(ready));
+    await this.stage.watchdog.pause(50);
   }
 
   async finish(): Promise<void> {
-    for (const node of this.#stage.cluster.nodes) await this.#count(node);
+    for (const node of this.stage.cluster.nodes) await this.#count(node);
   }
 
   async #count(node: NodeProcess): Promise<void> {
@@ -46,7 +40,7 @@ export class Documents implements Workload {
       '2',
       `${SHARED}document:{${i}}`,
       `${SHARED}filter:{${i}}`,
-      'x'.repeat(this.#rng.between(1, 10 ** (i + 1))),
+      'x'.repeat(this.rng.between(1, 10 ** (i + 1))),
     ]);
     const replies = await node.visit(STRONG, client => client.pipeline(commands));
     for (const [i, counts] of this.#counts.entries()) {
@@ -59,7 +53,7 @@ export class Documents implements Workload {
           `${node.name} answered ${shown(replies[i])} for document ${i}; expected a count from ${counts.last + 1} to ${counts.most}, and 1`,
         );
       counts.last = count;
-      this.#stage.tally.add('document updates');
+      this.stage.tally.add('document updates');
     }
   }
 }

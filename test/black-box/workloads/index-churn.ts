@@ -1,9 +1,10 @@
 import type { Workload } from '../load.ts';
 import { outcomeOf, STRONG } from '../outcome.ts';
 import { shown, succeeded } from '../resp.ts';
-import { type Rng, times } from '../rng.ts';
-import { SHARED, type Stage } from '../stage.ts';
+import { times } from '../rng.ts';
+import { SHARED } from '../stage.ts';
 import { Finding } from '../watchdog.ts';
+import { StagedWorkload } from './staged-workload.ts';
 
 const PAUSE_MS = 100;
 const DOCUMENTS = 2_000;
@@ -12,20 +13,13 @@ const PREFIX = `${SHARED}document:`;
 const DEFINITION = `PREFIX 1 ${PREFIX} SCHEMA text TEXT step TAG n NUMERIC v VECTOR HNSW 6 TYPE UINT8 DIM 8 DISTANCE_METRIC L2`;
 
 /** Rewrites documents with terms and vectors that never return, abandons cursors, and keeps replacing one of two indexes. */
-export class IndexChurn implements Workload {
+export class IndexChurn extends StagedWorkload implements Workload {
   readonly name = 'index churn';
   #steps = 0;
-  readonly #stage: Stage;
-  readonly #rng: Rng;
-
-  constructor(stage: Stage, rng: Rng) {
-    this.#stage = stage;
-    this.#rng = rng;
-  }
 
   async step(): Promise<void> {
     const step = this.#steps++;
-    const index = this.#rng.pick(['lasting', 'replaced']);
+    const index = this.rng.pick(['lasting', 'replaced']);
     const writes = times(WRITES_PER_STEP, i => {
       const n = WRITES_PER_STEP * step + i;
       return `HSET ${PREFIX}${n % DOCUMENTS} text word${n}-written step ${step} n ${n} v ${String(n).padStart(8, '0')}`;
@@ -40,9 +34,9 @@ export class IndexChurn implements Workload {
     if (isCertain && outcomeOf(found, STRONG) === 'ran') {
       if (found !== `*1\r\n:${WRITES_PER_STEP}\r\n`)
         throw new Finding(`A search for ${WRITES_PER_STEP} acknowledged writes has replied ${shown(found)}`);
-      this.#stage.tally.add('searches after writes');
+      this.stage.tally.add('searches after writes');
     }
-    await this.#stage.watchdog.pause(PAUSE_MS);
+    await this.stage.watchdog.pause(PAUSE_MS);
   }
 
   async finish(): Promise<void> {
@@ -51,8 +45,8 @@ export class IndexChurn implements Workload {
 
   /** To any node. */
   async #send(lines: readonly string[]) {
-    const ready = this.#stage.cluster.nodes.filter(node => node.isReady);
+    const ready = this.readyNodes;
     if (ready.length === 0) return [];
-    return this.#rng.pick(ready).visit(STRONG, connection => connection.pipeline(lines.map(line => line.split(' '))));
+    return this.rng.pick(ready).visit(STRONG, connection => connection.pipeline(lines.map(line => line.split(' '))));
   }
 }

@@ -11,22 +11,20 @@ import { type Args, shownCommand, succeeded } from '../resp.ts';
 import { type Rng, times } from '../rng.ts';
 import { SHARED, type Stage } from '../stage.ts';
 import { Finding } from '../watchdog.ts';
+import { StagedWorkload } from './staged-workload.ts';
 
 /**
  * Sends all commands that are not on data, scrapes metrics and takes backups, also at nodes that are still starting. Only
  * the deadline judges the replies.
  */
-export class Operator implements Workload {
+export class Operator extends StagedWorkload implements Workload {
   readonly name = 'operator';
   readonly isHeavy = true;
-  readonly #stage: Stage;
-  readonly #rng: Rng;
   readonly #generator: CommandGenerator;
   #backups = 0;
 
   constructor(stage: Stage, rng: Rng) {
-    this.#stage = stage;
-    this.#rng = rng;
+    super(stage, rng);
     this.#generator = new CommandGenerator(
       rng,
       new KeyPool(`${SHARED}operator:`, rng, { elements: 1_000, valueBytes: 100_000 }),
@@ -34,8 +32,8 @@ export class Operator implements Workload {
   }
 
   async step(): Promise<void> {
-    const rng = this.#rng;
-    const node = rng.pick(this.#stage.cluster.nodes);
+    const rng = this.rng;
+    const node = rng.pick(this.stage.cluster.nodes);
     const db = rng.pick([...DATABASES, STRONG, STRONG]);
     const [disconnections, wasReady] = [node.disconnections(db), node.isReady];
     await node.visit(db, async connection => {
@@ -43,7 +41,7 @@ export class Operator implements Workload {
         const reply = await connection.call(...args);
         if (reply === undefined && wasReady)
           await node.explainClose(db, disconnections, `the operator at ${shownCommand(args)}`);
-        if (succeeded(reply)) this.#stage.tally.add('server commands');
+        if (succeeded(reply)) this.stage.tally.add('server commands');
       }
       if (node.settings.dataDir !== undefined && rng.chance(0.02)) await this.#backUp(node, connection);
     });
@@ -51,7 +49,7 @@ export class Operator implements Workload {
   }
 
   #draw(): Args {
-    const command = this.#rng.pick(SERVER_COMMANDS);
+    const command = this.rng.pick(SERVER_COMMANDS);
     const args = this.#generator.call(command, this.#generator.keyFor(command));
     // BOOTSTRAP would replace the keyspace's Raft group.
     return args.includes('BOOTSTRAP') ? this.#draw() : args;
@@ -59,18 +57,18 @@ export class Operator implements Workload {
 
   /** Builds a COTERIE EXPLAIN for a key that a client uses. */
   #explain(): Args {
-    return ['COTERIE', 'EXPLAIN', this.#rng.pick([...this.#stage.histories.keys()].slice(-200)) ?? 'none'];
+    return ['COTERIE', 'EXPLAIN', this.rng.pick([...this.stage.histories.keys()].slice(-200)) ?? 'none'];
   }
 
   async #backUp(node: NodeProcess, connection: Connection): Promise<void> {
     const name = `during-${this.#backups++}`;
     if (!succeeded(await connection.call('COTERIE', 'BACKUP', name))) return;
-    this.#stage.tally.add('backups');
-    rmSync(join(this.#stage.cluster.backupDir, name, node.name), { recursive: true });
+    this.stage.tally.add('backups');
+    rmSync(join(this.stage.cluster.backupDir, name, node.name), { recursive: true });
   }
 
   async #scrape(node: NodeProcess): Promise<void> {
-    const { watchdog, tally } = this.#stage;
+    const { watchdog, tally } = this.stage;
     const scraped = fetch(`http://127.0.0.1:${node.settings.httpPort}/metrics`)
       .then(async response => ({ status: response.status, text: await response.text() }))
       .catch(() => undefined);

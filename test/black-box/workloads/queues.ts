@@ -3,24 +3,22 @@ import type { NodeProcess } from '../node-process.ts';
 import { type Rng, times } from '../rng.ts';
 import { SHARED, type Stage, tagged } from '../stage.ts';
 import { QueueEpisode } from './queue-episode.ts';
+import { StagedWorkload } from './staged-workload.ts';
 
 /** Some episodes are prepared ahead, so that workers also find jobs while the keyspace refuses new ones. */
 const BACKLOG = 15;
 
 /** One episode of job queues after another, with the workers at one node. */
-export class Queues implements Workload {
+export class Queues extends StagedWorkload implements Workload {
   readonly name: string;
-  readonly #stage: Stage;
   readonly #node: NodeProcess;
-  readonly #rng: Rng;
   readonly #backlog: QueueEpisode[] = [];
   #episodes = 0;
 
   constructor(name: string, stage: Stage, node: NodeProcess, rng: Rng) {
+    super(stage, rng);
     this.name = name;
-    this.#stage = stage;
     this.#node = node;
-    this.#rng = rng;
   }
 
   async prepare(): Promise<void> {
@@ -28,15 +26,15 @@ export class Queues implements Workload {
   }
 
   async step(): Promise<void> {
-    if (!this.#node.isReady) return this.#stage.watchdog.pause(30);
+    if (!this.#node.isReady) return this.stage.watchdog.pause(30);
     await this.#addEpisode();
-    const episode = this.#rng.chance(0.7) ? this.#backlog.pop() : this.#backlog.shift();
-    await (episode?.run() ?? this.#stage.watchdog.pause(30));
+    const episode = this.rng.chance(0.7) ? this.#backlog.pop() : this.#backlog.shift();
+    await (episode?.run() ?? this.stage.watchdog.pause(30));
   }
 
   async #addEpisode(): Promise<void> {
-    const name = SHARED + tagged(this.#stage, `${this.name}:${this.#episodes++}`);
-    const episode = new QueueEpisode(name, this.#stage, this.#node, this.#rng.fork());
+    const name = SHARED + tagged(this.stage, `${this.name}:${this.#episodes++}`);
+    const episode = new QueueEpisode(name, this.stage, this.#node, this.rng.fork());
     if (await episode.prepare()) this.#backlog.push(episode);
   }
 }

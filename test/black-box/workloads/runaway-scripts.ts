@@ -11,6 +11,7 @@ import { type Args, isNull, shown, shownCommand, succeeded } from '../resp.ts';
 import { type Rng, times } from '../rng.ts';
 import { SHARED, type Stage } from '../stage.ts';
 import { Finding } from '../watchdog.ts';
+import { StagedWorkload } from './staged-workload.ts';
 
 /**
  * Spends most of its steps on log lines, which take no time, and some in a loop. Then it repeats the commands in its other
@@ -54,31 +55,28 @@ const WRITES = dataCommands(STRONG).filter(({ isWrite, definition }) => isWrite 
  * the keys hold afterwards. But they must be consistent: Redis validates their payloads, and must then read the same
  * from them.
  */
-export class RunawayScripts implements Workload {
+export class RunawayScripts extends StagedWorkload implements Workload {
   readonly name = 'runaway scripts';
   readonly isHeavy = true;
-  readonly #stage: Stage;
-  readonly #rng: Rng;
   readonly #pool: KeyPool;
   readonly #generator: CommandGenerator;
   readonly #redis: Connection;
 
   constructor(stage: Stage, rng: Rng) {
-    this.#stage = stage;
-    this.#rng = rng;
+    super(stage, rng);
     this.#pool = new KeyPool(`${SHARED}runaway:`, rng, { elements: 1_000, valueBytes: 200 });
     this.#generator = new CommandGenerator(rng, this.#pool);
     this.#redis = stage.connectToRedis(STRONG);
   }
 
   async step(): Promise<void> {
-    const rng = this.#rng;
+    const rng = this.rng;
     const scripts = times(8, () => this.#drawCommands());
     const keys = [...new Set(scripts.flat().flatMap(keysOf))];
-    await rng.pick(this.#stage.cluster.nodes).visit(STRONG, async connection => {
+    await rng.pick(this.stage.cluster.nodes).visit(STRONG, async connection => {
       const replies = await connection.pipeline(scripts.map(commands => this.#evaluation(commands)));
-      if (replies.some(reply => outcomeOf(reply, STRONG, false) !== 'ran')) return this.#stage.watchdog.pause(30);
-      this.#stage.tally.add('stopped scripts', replies.filter(reply => reply!.includes('takes too long')).length);
+      if (replies.some(reply => outcomeOf(reply, STRONG, false) !== 'ran')) return this.stage.watchdog.pause(30);
+      this.stage.tally.add('stopped scripts', replies.filter(reply => reply!.includes('takes too long')).length);
       for (const key of keys) {
         const damage = await this.#damageOf(key, connection);
         if (damage === undefined) continue;
@@ -92,7 +90,7 @@ export class RunawayScripts implements Workload {
   }
 
   #drawCommands(): Args[] {
-    const rng = this.#rng;
+    const rng = this.rng;
     const key = this.#pool.pick(rng.pick(KINDS));
     const related = WRITES.filter(command => kindsFor(command).includes(key.kind));
     const others = times(rng.between(0, 4), () => this.#generator.call(rng.pick(related), key));
@@ -100,9 +98,9 @@ export class RunawayScripts implements Workload {
   }
 
   #evaluation(commands: readonly Args[]): Args {
-    const mode = this.#rng.chance(0.9) ? 'protected' : 'plain';
+    const mode = this.rng.chance(0.9) ? 'protected' : 'plain';
     const lines = Math.floor(MAX_STEPS[mode] / STEPS_PER_LOG_LINE) - 1;
-    const turns = STEPS_PER_LOG_LINE - this.#rng.between(1, 100_000);
+    const turns = STEPS_PER_LOG_LINE - this.rng.between(1, 100_000);
     return [
       'EVAL',
       SCRIPT,

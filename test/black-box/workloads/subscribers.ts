@@ -2,10 +2,10 @@ import { elements, textOf } from '../../compatibility/replies.ts';
 import { type Connection, DEPARTURES } from '../connection.ts';
 import type { Workload } from '../load.ts';
 import { shown, succeeded } from '../resp.ts';
-import { type Rng, times } from '../rng.ts';
+import { times } from '../rng.ts';
 import { bytesOfLength, sizeUpTo } from '../sizes.ts';
-import type { Stage } from '../stage.ts';
 import { Finding } from '../watchdog.ts';
+import { StagedWorkload } from './staged-workload.ts';
 
 const FAMILIES = [
   { prefix: '', publish: 'PUBLISH', count: 'NUMSUB' },
@@ -17,33 +17,26 @@ const FAMILIES = [
  * A subscriber of many channels, and a publisher at any node. Messages arrive whole, once and in order. They may be lost
  * when a link is down, so the publisher repeats until one arrives.
  */
-export class Subscribers implements Workload {
+export class Subscribers extends StagedWorkload implements Workload {
   readonly name = 'subscribers';
   readonly isHeavy = true;
-  readonly #stage: Stage;
-  readonly #rng: Rng;
   #steps = 0;
 
-  constructor(stage: Stage, rng: Rng) {
-    this.#stage = stage;
-    this.#rng = rng;
-  }
-
   async step(): Promise<void> {
-    const { cluster, watchdog } = this.#stage;
+    const { cluster, watchdog } = this.stage;
     await watchdog.pause(50);
     const ready = cluster.nodes.filter(node => node.isReady);
     if (ready.length === 0) return;
-    const [subscriber, publisher] = [this.#rng.pick(ready).connect(), this.#rng.pick(ready).connect()];
+    const [subscriber, publisher] = [this.rng.pick(ready).connect(), this.rng.pick(ready).connect()];
     await this.#exchange(subscriber, publisher);
     publisher.close();
-    await subscriber.leave(this.#rng.pick(DEPARTURES));
+    await subscriber.leave(this.rng.pick(DEPARTURES));
   }
 
   async #exchange(subscriber: Connection, publisher: Connection): Promise<void> {
-    const rng = this.#rng;
-    const { watchdog, tally, disturbances } = this.#stage;
-    const isDisturbed = () => disturbances % 2 === 1 || this.#stage.disturbances !== disturbances;
+    const rng = this.rng;
+    const { watchdog, tally, disturbances } = this.stage;
+    const isDisturbed = () => disturbances % 2 === 1 || this.stage.disturbances !== disturbances;
     const { prefix, publish, count } = rng.pick(FAMILIES);
     const step = this.#steps++;
     const channels = times(sizeUpTo(rng, count === undefined ? 20 : 5_000), i => `news:${step}:${i}`);
