@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { hasRedis72, RedisProcess } from '../commands/redis-process.ts';
+import { describe, expect, it } from 'vitest';
+import { hasRedis72 } from '../commands/redis-process.ts';
 import { SLOW, seedCount } from '../support/long.ts';
-import { Comparison } from './comparison.ts';
 import { compatibilityDocument } from './document.ts';
 import { areEquivalent, callOf } from './known-differences.ts';
 import { compareScripts, compareSeed, PROTOCOLS, SUBJECTS } from './search.ts';
+import { sharedComparison } from './shared-comparison.ts';
 
 const SEEDS = seedCount(2_000, 25);
 /** Each has 50 scripts. */
@@ -29,14 +29,7 @@ const RARE: Readonly<Record<string, readonly string[]>> = {
 };
 
 describe.runIf(hasRedis72())('Random commands', () => {
-  let redis: RedisProcess;
-  let comparison: Comparison;
-
-  beforeAll(async () => {
-    redis = await RedisProcess.start();
-    comparison = await Comparison.with(redis);
-  });
-  afterAll(() => redis.stop());
+  const shared = sharedComparison();
 
   for (const subject of SUBJECTS) {
     const what = subject.group === undefined ? '' : `mostly of the group ${subject.group} `;
@@ -46,7 +39,7 @@ describe.runIf(hasRedis72())('Random commands', () => {
       async protocol => {
         let commands = 0;
         for (let seed = 1; seed <= SEEDS; seed++) {
-          const outcome = await compareSeed(comparison, seed, subject, protocol);
+          const outcome = await compareSeed(shared.comparison, seed, subject, protocol);
           expect({ seed, difference: outcome.difference }).toEqual({ seed, difference: undefined });
           commands += outcome.commands;
         }
@@ -58,19 +51,19 @@ describe.runIf(hasRedis72())('Random commands', () => {
 
   it.each(Object.entries(RARE))('with %s get the replies of Redis 7.2', async (_, lines) => {
     const commands = lines.map(line => line.split(' '));
-    const exchanges = await comparison.run(commands, 3, '3');
+    const exchanges = await shared.comparison.run(commands, 3, '3');
     expect(exchanges.filter(exchange => !areEquivalent(callOf(exchange)))).toEqual([]);
   });
 
   it.each(PROTOCOLS)('in scripts get the replies of Redis 7.2 in RESP%s', SLOW, async protocol => {
     for (let seed = 1; seed <= SCRIPT_SEEDS; seed++) {
-      const { difference } = await compareScripts(comparison, seed, protocol);
+      const { difference } = await compareScripts(shared.comparison, seed, protocol);
       expect({ seed, difference }).toEqual({ seed, difference: undefined });
     }
   });
 
   it('differ only as docs/using/compatibility.md says, which `npm run compatibility` writes', SLOW, async () => {
     const written = readFileSync(new URL('../../docs/using/compatibility.md', import.meta.url), 'utf8');
-    expect(await compatibilityDocument(comparison)).toBe(written);
+    expect(await compatibilityDocument(shared.comparison)).toBe(written);
   });
 });

@@ -1,10 +1,9 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { hasRedis8, REDIS_8 } from '../commands/redis-8.ts';
-import { RedisProcess } from '../commands/redis-process.ts';
 import { seedCount } from '../support/long.ts';
-import { Comparison } from './comparison.ts';
 import { elements, split, textOf } from './replies.ts';
+import { sharedComparison } from './shared-comparison.ts';
 
 const SEEDS = seedCount(400, 4);
 const COMMANDS_PER_SEED = 120;
@@ -79,14 +78,7 @@ function parted(text: string): { readonly reply: string; readonly events: readon
 }
 
 describe.runIf(hasRedis8())('Hash fields that expire, compared with Redis 8.8,', () => {
-  let redis: RedisProcess;
-  let comparison: Comparison;
-
-  beforeAll(async () => {
-    redis = await RedisProcess.startProgram(REDIS_8);
-    comparison = await Comparison.with(redis);
-  });
-  afterAll(() => redis.stop());
+  const shared = sharedComparison(REDIS_8);
 
   it.each([3, 0, 2])('have the same replies and keyspace events in random commands, in database %i', async db => {
     const begin = [
@@ -95,7 +87,7 @@ describe.runIf(hasRedis8())('Hash fields that expire, compared with Redis 8.8,',
       ['PSUBSCRIBE', `__keyevent@${db}__:*`],
     ];
     for (let seed = 1; seed <= SEEDS; seed++)
-      for (const { args, redis, coterie } of await comparison.run([...begin, ...randomCommands(seed)], db, '3'))
+      for (const { args, redis, coterie } of await shared.comparison.run([...begin, ...randomCommands(seed)], db, '3'))
         expect({ seed, args, ...parted(coterie) }).toEqual({ seed, args, ...parted(redis) });
   });
 
@@ -119,7 +111,7 @@ describe.runIf(hasRedis8())('Hash fields that expire, compared with Redis 8.8,',
     const commands = lines.map(line => line.split(' '));
     // A slow machine may let some seconds pass.
     const rounded = (reply: string) => reply.replaceAll(/:(\d{3,4})\r/g, (_, ttl) => `:${Math.round(ttl / 100)}00\r`);
-    for (const { args, redis, coterie } of await comparison.run(commands, db, '2'))
+    for (const { args, redis, coterie } of await shared.comparison.run(commands, db, '2'))
       expect({ args, reply: rounded(coterie) }).toEqual({ args, reply: rounded(redis) });
   });
 });

@@ -1,11 +1,11 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
-import { hasRedis72, RedisProcess } from '../commands/redis-process.ts';
+import { hasRedis72 } from '../commands/redis-process.ts';
 import { SLOW, seedCount } from '../support/long.ts';
-import { Comparison } from './comparison.ts';
 import { areEquivalent, type Call, callOf, KNOWN_DIFFERENCES } from './known-differences.ts';
 import { RandomCommands } from './random-commands.ts';
 import { elements, split, textOf } from './replies.ts';
+import { sharedComparison } from './shared-comparison.ts';
 
 const SEEDS = seedCount(1_000, 10);
 const GROUPS = [
@@ -38,14 +38,7 @@ function isWrittenTwice({ name, args }: Call): boolean {
 }
 
 describe.runIf(hasRedis72())('Random commands publish the keyspace events of Redis 7.2', () => {
-  let redis: RedisProcess;
-  let comparison: Comparison;
-
-  beforeAll(async () => {
-    redis = await RedisProcess.start();
-    comparison = await Comparison.with(redis);
-  });
-  afterAll(() => redis.stop());
+  const shared = sharedComparison();
 
   /** Compares the events of one seed, until a command has left different keys. @returns how many there were. */
   async function compare(seed: number, group: string | undefined, selection: string): Promise<number> {
@@ -55,7 +48,7 @@ describe.runIf(hasRedis72())('Random commands publish the keyspace events of Red
     ];
     const commands = new RandomCommands(seed, 3, true, group).sequence();
     let count = 0;
-    for (const { args, redis, coterie } of (await comparison.run([...begin, ...commands], 3, '3')).slice(2)) {
+    for (const { args, redis, coterie } of (await shared.comparison.run([...begin, ...commands], 3, '3')).slice(2)) {
       const [theirs, ours] = [parted(redis), parted(coterie)];
       const call = callOf({ args, redis: theirs.reply, coterie: ours.reply });
       const isKnown = !areEquivalent(call) && KNOWN_DIFFERENCES.some(each => each.covers(call) && each.changesKeys);
@@ -84,7 +77,7 @@ describe.runIf(hasRedis72())('Random commands publish the keyspace events of Red
     ];
     const begin = ['CONFIG SET notify-keyspace-events KEm', 'PSUBSCRIBE __key*@3__:*'];
     const commands = [...begin, ...lines].map(line => line.split(' '));
-    const exchanges = (await comparison.run(commands, 3, '3')).slice(2);
+    const exchanges = (await shared.comparison.run(commands, 3, '3')).slice(2);
     const eventsOf = (of: 'redis' | 'coterie') =>
       exchanges.map(exchange => `${exchange.args.join(' ')}: ${parted(exchange[of]).events}`);
     expect(eventsOf('coterie')).toEqual(eventsOf('redis'));
@@ -100,7 +93,7 @@ describe.runIf(hasRedis72())('Random commands publish the keyspace events of Red
       ['CONFIG', 'SET', 'notify-keyspace-events', selection],
       ['CONFIG', 'GET', 'notify-keyspace-events'],
     ]);
-    for (const { args, redis, coterie } of await comparison.run(commands, 0, '2'))
+    for (const { args, redis, coterie } of await shared.comparison.run(commands, 0, '2'))
       expect({ args, reply: coterie }).toEqual({ args, reply: redis });
   });
 });

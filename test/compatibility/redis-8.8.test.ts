@@ -1,11 +1,11 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { hasRedis8, REDIS_8 } from '../commands/redis-8.ts';
-import { RedisProcess } from '../commands/redis-process.ts';
 import { seedRange } from '../sim/seed-range.ts';
 import { SLOW } from '../support/long.ts';
-import { Comparison, type Exchange } from './comparison.ts';
+import type { Exchange } from './comparison.ts';
 import { AT_MS, redis88Commands } from './redis-8.8-commands.ts';
 import { split, textOf } from './replies.ts';
+import { sharedComparison } from './shared-comparison.ts';
 
 /** Puts keyspace events last, and masks times, Redis's internal sizes and the lag, which Coterie derives differently. */
 function comparable([name]: readonly string[], replies: string): string {
@@ -20,14 +20,7 @@ function comparable([name]: readonly string[], replies: string): string {
 }
 
 describe.runIf(hasRedis8())('What Redis has added since 7.2, compared with Redis 8.8,', () => {
-  let redis: RedisProcess;
-  let comparison: Comparison;
-
-  beforeAll(async () => {
-    redis = await RedisProcess.startProgram(REDIS_8);
-    comparison = await Comparison.with(redis);
-  });
-  afterAll(() => redis.stop());
+  const shared = sharedComparison(REDIS_8);
 
   /** @returns the last command with its replies. */
   async function expectSame(
@@ -36,7 +29,7 @@ describe.runIf(hasRedis8())('What Redis has added since 7.2, compared with Redis
     label = '',
   ): Promise<Exchange> {
     const commands = lines.map(line => (typeof line === 'string' ? line.split(' ') : line));
-    const exchanges = await comparison.run(commands, 3, protocol);
+    const exchanges = await shared.comparison.run(commands, 3, protocol);
     for (const { args, redis, coterie } of exchanges)
       expect(comparable(args, coterie), `${label} ${args.join(' ').slice(0, 200)}`).toBe(comparable(args, redis));
     return exchanges.at(-1)!;
@@ -134,7 +127,7 @@ describe.runIf(hasRedis8())('What Redis has added since 7.2, compared with Redis
         ...redis88Commands('streams', seed, 20),
         ...[...lines, release, 'DUMP s'].map(line => line.split(' ')),
       ];
-      const dumps = (await comparison.run(commands, 3, '2')).at(-1)!;
+      const dumps = (await shared.comparison.run(commands, 3, '2')).at(-1)!;
       const reads = [
         duplicate,
         'XREADGROUP GROUP late c COUNT 2 CLAIM 1000000 STREAMS s >',

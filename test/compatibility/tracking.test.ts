@@ -1,9 +1,9 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
-import { hasRedis72, RedisProcess } from '../commands/redis-process.ts';
+import { hasRedis72 } from '../commands/redis-process.ts';
 import { SLOW } from '../support/long.ts';
-import { Comparison } from './comparison.ts';
 import { PROTOCOLS } from './search.ts';
+import { sharedComparison } from './shared-comparison.ts';
 
 const OPTIONS = [
   'BCAST',
@@ -27,17 +27,10 @@ const OTHERS = [
 ];
 
 describe.runIf(hasRedis72())('CLIENT TRACKING', () => {
-  let redis: RedisProcess;
-  let comparison: Comparison;
-
-  beforeAll(async () => {
-    redis = await RedisProcess.start();
-    comparison = await Comparison.with(redis);
-  });
-  afterAll(() => redis.stop());
+  const shared = sharedComparison();
 
   async function differences(lines: readonly string[], db: number, protocol: string) {
-    const exchanges = await comparison.run(
+    const exchanges = await shared.comparison.run(
       lines.map(line => line.split(' ')),
       db,
       protocol,

@@ -1,12 +1,13 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { CATEGORIES, isModuleCategory } from '../../src/commands/syntax/command-details.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
-import { hasRedis72, RedisProcess } from '../commands/redis-process.ts';
+import { hasRedis72 } from '../commands/redis-process.ts';
 import { SLOW, seedCount } from '../support/long.ts';
-import { Comparison, type Exchange } from './comparison.ts';
+import type { Exchange } from './comparison.ts';
 import { RandomCommands } from './random-commands.ts';
 import { PROTOCOLS, SUBJECTS } from './search.ts';
+import { sharedComparison } from './shared-comparison.ts';
 
 const HASH = 'a'.repeat(64);
 
@@ -97,18 +98,11 @@ function randomRules(random: SeededRandom, keys: readonly string[]): readonly st
 }
 
 describe.runIf(hasRedis72())('Users', () => {
-  let redis: RedisProcess;
-  let comparison: Comparison;
-
-  beforeAll(async () => {
-    redis = await RedisProcess.start();
-    comparison = await Comparison.with(redis);
-  });
-  afterAll(() => redis.stop());
+  const shared = sharedComparison();
 
   async function differences(commands: readonly (readonly string[])[], protocol = '2'): Promise<readonly Exchange[]> {
-    await redis.run(['ACL', 'DELUSER', 'u'].map(word => Buffer.from(word)));
-    return (await comparison.run(commands, 3, protocol)).filter(({ redis, coterie }) => redis !== coterie);
+    await shared.redis.run(['ACL', 'DELUSER', 'u'].map(word => Buffer.from(word)));
+    return (await shared.comparison.run(commands, 3, protocol)).filter(({ redis, coterie }) => redis !== coterie);
   }
 
   for (const protocol of PROTOCOLS) {
@@ -137,7 +131,7 @@ describe.runIf(hasRedis72())('Users', () => {
     const unexplained = found.filter(({ args }) => !/^(sort|sort_ro|pfmerge)$/i.test(args[3]!));
     // Where the keys or options cannot be read it does not matter which server refuses the command.
     for (const { args } of unexplained)
-      expect((await comparison.run([args.slice(3)], 3, '2'))[0]!.coterie).toMatch(/^-(?:ERR|NOSCRIPT)/);
+      expect((await shared.comparison.run([args.slice(3)], 3, '2'))[0]!.coterie).toMatch(/^-(?:ERR|NOSCRIPT)/);
     expect(unexplained.length).toBeLessThan(seeds / 10);
   });
 });
