@@ -1,15 +1,16 @@
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import { expect, onTestFinished } from 'vitest';
+import { expect } from 'vitest';
 import { run } from '../cli/server-process.ts';
-import { TestCluster, type TestNode } from '../e2e/test-cluster.ts';
-import { leaderOf } from '../programs/leader-of.ts';
+import { ON_DISK, PRESET, startCluster, type TestCluster, type TestNode, WITH_HTTP } from '../e2e/test-cluster.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { request } from './http.ts';
 import { directoryWith, startService } from './service.ts';
 
 /** The number of tasks in progress at any time, and so when the leader is killed. */
 const CONCURRENCY = 4;
+
+type Nodes = Awaited<ReturnType<TestCluster['leaderFirst']>>;
 
 /** Three nodes with the preset `redis` and disks, behind one HAProxy address. They run until the end of the test. */
 export class ProxiedCluster {
@@ -22,31 +23,26 @@ export class ProxiedCluster {
   readonly #cluster: TestCluster;
   readonly #leader: TestNode;
 
-  private constructor(cluster: TestCluster, leader: TestNode, port: number, leaderPort: number) {
+  private constructor(cluster: TestCluster, [leader, follower]: Nodes, port: number, leaderPort: number) {
     this.leaderPort = leaderPort;
     this.#cluster = cluster;
     this.#leader = leader;
     this.port = port;
-    this.client = cluster.client(cluster.nodes.findIndex(node => node !== leader));
+    this.client = cluster.client(follower);
   }
 
   static async start(): Promise<ProxiedCluster> {
-    const [port, leaderPort, statusPort, ...httpPorts] = await freePorts(6);
-    const httpPortOf = (name: string): number => httpPorts[Number(name.slice(1)) - 1]!;
-    const data = directoryWith();
-    const flagsOf = (name: string) => ['--data-dir', join(data, name), '--http-port', `${httpPortOf(name)}`];
-    const cluster = await TestCluster.start(3, name => ['--preset', 'redis', ...flagsOf(name)]);
-    onTestFinished(() => cluster.stop());
+    const [port, leaderPort, statusPort] = await freePorts(3);
+    const cluster = await startCluster(3, [PRESET, ON_DISK, WITH_HTTP]);
     await cluster.client(0).dbsize();
-    const leader = await leaderOf(cluster.nodes[0]!.port);
     // The leader comes first, so that even an application with one connection uses it.
-    const nodes = cluster.nodes.toSorted((a, b) => Number(b.name === leader) - Number(a.name === leader));
-    const servers = nodes.map(node => `server ${node.name} 127.0.0.1:${node.port} check port ${httpPortOf(node.name)}`);
+    const nodes = await cluster.leaderFirst();
+    const servers = nodes.map(node => `server ${node.name} 127.0.0.1:${node.port} check port ${node.httpPort}`);
     const directory = directoryWith(() => ({ 'haproxy.cfg': haproxyConfig(port!, leaderPort!, statusPort!, servers) }));
     await startService(['haproxy', '-f', join(directory, 'haproxy.cfg')], {
       isReady: async () => (await request(`http://127.0.0.1:${statusPort}/`)).ok,
     });
-    return new ProxiedCluster(cluster, nodes[0]!, port!, leaderPort!);
+    return new ProxiedCluster(cluster, nodes, port!, leaderPort!);
   }
 
   /**
@@ -74,7 +70,7 @@ export class ProxiedCluster {
   }
 
   async #killLeader(): Promise<void> {
-    expect(await leaderOf(this.#leader.port)).toBe(this.#leader.name);
+    expect((await this.#cluster.leaderFirst())[0].name).toBe(this.#leader.name);
     await this.#expectNoUnknownErrors();
     await this.#leader.end('SIGKILL');
   }
@@ -83,7 +79,7 @@ export class ProxiedCluster {
   async expectUsed(...commands: readonly string[]): Promise<void> {
     const called = (await this.#info('commandstats')).matchAll(/^cmdstat_(\S+):calls=[1-9]/gm);
     expect(Array.from(called, ([, name]) => name)).toEqual(expect.arrayContaining([...commands]));
-    expect(await leaderOf(this.client.options.port!)).not.toBe(this.#leader.name);
+    expect((await this.#cluster.leaderFirst())[0].name).not.toBe(this.#leader.name);
     await this.#expectNoUnknownErrors();
   }
 

@@ -1,9 +1,9 @@
 // Measures the table of growth in docs/operating/recovery.md, and fails if a figure there is too low.
 import { randomBytes, randomInt } from 'node:crypto';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { temporaryDir } from '../cli/server-process.ts';
 import { bytesIn, untilArchived } from '../e2e/archives.ts';
-import { TestCluster } from '../e2e/test-cluster.ts';
+import { ON_DISK, startCluster } from '../e2e/test-cluster.ts';
 import { readFile } from '../support/read-file.ts';
 
 type Write = (i: number) => readonly [name: string, ...args: (string | number | Buffer)[]];
@@ -51,19 +51,11 @@ const WRITES: readonly (readonly [label: string, write: Write, prepare?: Write])
 ];
 
 it('grows by no more than the manual says', async () => {
-  const [data, archive] = [temporaryDir(), temporaryDir()];
-  const cluster = await TestCluster.start(1, [
-    '--data-dir',
-    data,
-    '--archive-dir',
-    archive,
-    '--request-timeout',
-    '30s',
-  ]);
-  onTestFinished(() => cluster.stop());
+  const archive = temporaryDir();
+  const cluster = await startCluster(1, [ON_DISK, '--archive-dir', archive, '--request-timeout', '30s']);
   const client = cluster.client(0, 3);
   const size = async (): Promise<number> => {
-    await untilArchived(cluster.nodes[0]!.port, () => client.incr('tick'));
+    await untilArchived(cluster.port, () => client.incr('tick'));
     return bytesIn(archive);
   };
   const rows = readFile('docs/operating/recovery.md')

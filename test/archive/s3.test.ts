@@ -3,11 +3,11 @@ import { createCipheriv } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
 import { temporaryDir } from '../cli/server-process.ts';
 import { bytesIn, documented, untilArchived } from '../e2e/archives.ts';
-import { TestCluster } from '../e2e/test-cluster.ts';
+import { ON_DISK, PRESET, startCluster } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { startS3 } from './s3-server.ts';
 
@@ -20,18 +20,13 @@ const keysOf = (megabyte: number): string[] =>
 /** It cannot be compressed. */
 const valueAt = (key: string): Buffer => createCipheriv('aes-128-ctr', key.padEnd(16), Buffer.alloc(16)).update(ZEROS);
 
-async function startCluster(flags: (name: string) => readonly string[]): Promise<TestCluster> {
-  const cluster = await TestCluster.start(3, name => ['--preset', 'redis', '--request-timeout', '30s', ...flags(name)]);
-  onTestFinished(() => cluster.stop());
-  return cluster;
-}
+const FLAGS = [PRESET, ON_DISK, '--request-timeout', '30s'];
 
 it(`restores ${MEGABYTES} MB from S3, to the second before a FLUSHALL`, { timeout: 3_600_000 }, async () => {
   const rclone = await startS3();
   const disks = temporaryDir();
   const paths = { '/mnt/archive': join(disks, 'archive'), '/mnt/fetched': temporaryDir() };
-  const dataDir = (name: string): string[] => ['--data-dir', join(disks, name)];
-  const lost = await startCluster(name => [...dataDir(name), '--archive-dir', paths['/mnt/archive']]);
+  const lost = await startCluster(3, [FLAGS, '--archive-dir', paths['/mnt/archive']]);
   const writer = lost.client(0);
   const untilAllArchived = () => Promise.all(lost.nodes.map(({ port }) => untilArchived(port)));
   const upload = (): Promise<void> => rclone(documented('--immutable', paths));
@@ -48,20 +43,16 @@ it(`restores ${MEGABYTES} MB from S3, to the second before a FLUSHALL`, { timeou
   await writer.set('later', 1);
   await untilAllArchived();
   await upload();
-  await lost.stop();
+  await lost.close();
   rmSync(disks, { recursive: true });
 
   await rclone(documented('copy s3:', paths));
   const listed = await coterie(documented('--verify', paths));
   expect(listed).toMatchObject({ status: 0, stderr: expect.not.stringContaining('chain') });
   const time = /^flush after (\S+): database 0 on /m.exec(listed.stdout)![1]!;
-  const cluster = await startCluster(dataDir);
+  const cluster = await startCluster(3, FLAGS);
   const startedMs = performance.now();
-  const restore = new CoterieProcess([
-    ...documented('latest', { ...paths, latest: time }),
-    '-p',
-    String(cluster.nodes[0]!.port),
-  ]);
+  const restore = new CoterieProcess([...documented('latest', { ...paths, latest: time }), '-p', String(cluster.port)]);
   expect((await restore.ended).status, restore.output).toBe(0);
   const seconds = Math.round((performance.now() - startedMs) / 1000);
   console.log(

@@ -1,8 +1,8 @@
 // @module-tag slow
 
 import { join } from 'node:path';
-import { Redis } from 'ioredis';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
+import { clientOf } from '../support/clients.ts';
 import { configuredServer } from './configured-servers.ts';
 import { coterie } from './coterie-process.ts';
 
@@ -14,8 +14,7 @@ it.each(['pretty', 'json'])(
   async format => {
     const server = await configuredServer(`log-format ${format}`);
     await server.start().ready();
-    const client = new Redis(server.port);
-    onTestFinished(() => client.disconnect());
+    const client = clientOf(server.port);
     // A save warns of this document.
     await client.call('JSON.SET', NAME, '$', '['.repeat(128) + ']'.repeat(128));
     await client.eval('redis.log(redis.LOG_WARNING, ARGV[1])', 0, `${NAME} logged`);

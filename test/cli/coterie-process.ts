@@ -1,4 +1,4 @@
-import { inject } from 'vitest';
+import { expect, inject, onTestFinished } from 'vitest';
 import { runProgram } from '../../src/cli/program.ts';
 import { POISON_VARIABLE } from '../../src/config/environment.ts';
 import { cleanEnvironment, Subprocess } from '../support/subprocess.ts';
@@ -23,6 +23,18 @@ export class CoterieProcess extends Subprocess {
     if (openFiles !== undefined) command.unshift('sh', '-c', `ulimit -n ${openFiles} && exec "$0" "$@"`);
     super(command, { env: { ...cleanEnvironment(), [POISON_VARIABLE]: process.env[POISON_VARIABLE], ...env }, output });
   }
+}
+
+/** Starts a `CoterieProcess` that is killed after the current test. */
+export function startCoterie(...args: ConstructorParameters<typeof CoterieProcess>): CoterieProcess {
+  const started = new CoterieProcess(...args);
+  onTestFinished(() => started.kill());
+  return started;
+}
+
+/** Matches the result of a subcommand that has failed with this text among its errors. */
+export function failure(text: string, status = 1): object {
+  return { status, stderr: expect.stringContaining(text) };
 }
 
 /** What a transfer prints every ten seconds (`tools/progress.ts`). */

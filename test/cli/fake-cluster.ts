@@ -1,5 +1,6 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import RedisParser from 'redis-parser';
+import { onTestFinished } from 'vitest';
 
 const bulk = (text: string) => `$${Buffer.byteLength(text)}\r\n${text}\r\n`;
 export const array = (items: readonly string[]) => `*${items.length}\r\n${items.join('')}`;
@@ -23,9 +24,11 @@ export class FakeCluster {
     server.on('connection', socket => this.#serve(socket));
   }
 
+  /** It runs until the end of the current test. */
   static start(): Promise<FakeCluster> {
     const server = createServer();
     const cluster = new FakeCluster(server);
+    onTestFinished(() => cluster.stop());
     return new Promise(resolve => server.listen(0, '127.0.0.1', () => resolve(cluster)));
   }
 

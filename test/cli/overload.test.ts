@@ -1,42 +1,29 @@
 // @module-tag slow
 import { writeFileSync } from 'node:fs';
-import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { freePortRange, freePorts } from '../support/free-ports.ts';
+import type { Redis } from 'ioredis';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { sharedCluster } from '../e2e/test-cluster.ts';
+import { clientOf, sendRaw } from '../support/clients.ts';
+import { freePortRange } from '../support/free-ports.ts';
 import { until } from '../support/until.ts';
-import { CoterieProcess } from './coterie-process.ts';
+import { startCoterie } from './coterie-process.ts';
 import { aofOf, run, temporaryDir } from './server-process.ts';
 
 const MIB = 1 << 20;
 const SMALL = { COTERIE_MEMORY_LIMIT: '192mb' };
 
 describe('A node with 64 MiB of working memory', () => {
-  let server: CoterieProcess;
+  const cluster = sharedCluster(1, ['--request-timeout', '30s'], { env: SMALL });
   let port: number;
 
   beforeAll(async () => {
-    [port] = (await freePorts(1)) as [number];
-    const flags = ['--bind', '127.0.0.1', '--port', String(port), '--request-timeout', '30s'];
-    server = new CoterieProcess(['start', ...flags], SMALL);
+    port = cluster.port;
     await until('it serves', async () => (await run(port, 'SELECT 3', 'SET small v'))[1] === 'OK');
   });
-  afterAll(() => server.end('SIGKILL'));
 
-  function client(db = 3): Redis {
-    const redis = new Redis(port, '127.0.0.1', { db, retryStrategy: () => null });
-    onTestFinished(() => redis.disconnect());
-    return redis;
-  }
-
-  /** Sends this, and reads nothing. */
-  function stuckClient(text: string): Socket {
-    const socket = connect(port, '127.0.0.1').on('error', () => {});
-    onTestFinished(() => void socket.destroy());
-    socket.write(text);
-    return socket;
-  }
+  const untilLogged = (text: string) => until(text, () => cluster.nodes[0]!.output.includes(text));
+  const client = (db = 3): Redis => clientOf(port, { db, retryStrategy: () => null });
 
   it.each([0, 3])('skips a command that can never fit, and keeps the connection, in database %d', async db => {
     const redis = client(db);
@@ -52,14 +39,14 @@ describe('A node with 64 MiB of working memory', () => {
 
   it('runs large commands that only fit in turn, after it has closed a client that stopped in the middle of one', async () => {
     const value = 'x'.repeat(5 * MIB);
-    for (let i = 0; i < 2; i++) stuckClient(`*2\r\n$4\r\nECHO\r\n$${6 * MIB}\r\n${value}`);
+    for (let i = 0; i < 2; i++) sendRaw(port, `*2\r\n$4\r\nECHO\r\n$${6 * MIB}\r\n${value}`);
     const admin = client();
     const queuedBytes = async (): Promise<number> => Number(/mem_clients_normal:(\d+)/.exec(await admin.info())![1]);
     await until('both have been read', async () => (await queuedBytes()) >= 8 * MIB);
     const writes = Array.from({ length: 6 }, () => client().set('large', value));
     expect(await admin.get('small')).toBe('v');
     expect(new Set(await Promise.all(writes))).toEqual(new Set(['OK']));
-    await server.printed(/unfinished command holds memory/);
+    await untilLogged('unfinished command holds memory');
   });
 
   it('keeps clients whose large commands wait for CLIENT PAUSE', async () => {
@@ -73,8 +60,8 @@ describe('A node with 64 MiB of working memory', () => {
   it('closes clients that together leave too many replies unread, and serves the others', async () => {
     const redis = client();
     await redis.set('large', Buffer.alloc(6 * MIB));
-    for (let i = 0; i < 20; i++) stuckClient(`SELECT 3\r\n${'GET large\r\n'.repeat(5)}`);
-    await server.printed(/unread replies hold memory/);
+    for (let i = 0; i < 20; i++) sendRaw(port, `SELECT 3\r\n${'GET large\r\n'.repeat(5)}`);
+    await untilLogged('unread replies hold memory');
     expect(await redis.get('small')).toBe('v');
   });
 });
@@ -83,8 +70,7 @@ it('A first load runs a command that a client could not', async () => {
   const [dir, port] = [temporaryDir(), await freePortRange(1)];
   writeFileSync(join(dir, 'appendonly.aof'), aofOf(`SETRANGE loaded ${12 * MIB} x`));
   const flags = ['--bind', '127.0.0.1', '--port', String(port), '--dir', dir, '--appendonly', 'yes'];
-  const server = new CoterieProcess(['server', ...flags], SMALL);
-  onTestFinished(async () => void (await server.end('SIGKILL')));
+  const server = startCoterie(['server', ...flags], SMALL);
   await server.printed(/Ready to accept connections/);
   const replies = await run(port, 'STRLEN loaded', `SETRANGE new ${12 * MIB} x`);
   expect(replies).toEqual([12 * MIB + 1, expect.stringMatching(/^-OOM/)]);

@@ -1,12 +1,12 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { whyNodeIsTooOld } from '../../src/io/package-version.ts';
 import { expectInstalled, runIn } from '../package/installation.ts';
 import { freePortRange } from '../support/free-ports.ts';
 import { LONG_ONLY, SLOW } from '../support/long.ts';
-import { CoterieProcess } from './coterie-process.ts';
+import { startCoterie } from './coterie-process.ts';
 import { temporaryDir } from './server-process.ts';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
@@ -51,8 +51,7 @@ it('On Windows, a node with a data directory is refused before it writes anythin
     ['start', '--data-dir', dir],
     ['server', '--dir', dir],
   ]) {
-    const node = new CoterieProcess([...args, '--bind', '127.0.0.1', '--port', port], env);
-    onTestFinished(() => node.kill());
+    const node = startCoterie([...args, '--bind', '127.0.0.1', '--port', port], env);
     expect((await node.ended).status).toBe(1);
     expect(node.stderr).toBe('coterie: a data directory is not supported on Windows: use WSL 2 or the Docker image\n');
   }

@@ -2,20 +2,14 @@ import { execFileSync } from 'node:child_process';
 import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { afterEach, expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { FileDisk } from '../../src/io/disk/file-disk.ts';
 import { freePortRange } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { mayMount, SmallFileSystem } from '../support/small-file-system.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
-import { CoterieProcess } from './coterie-process.ts';
+import { startCoterie } from './coterie-process.ts';
 import { temporaryDir } from './server-process.ts';
-
-const running: CoterieProcess[] = [];
-afterEach(() => {
-  for (const { child } of running.splice(0)) child.kill('SIGKILL');
-});
 
 async function start(
   args: readonly string[] = [],
@@ -24,11 +18,7 @@ async function start(
   output?: number,
 ) {
   const port = await freePortRange(1);
-  const node = new CoterieProcess(['start', '--port', String(port), '--name', 'n1', ...args], env, {
-    openFiles,
-    output,
-  });
-  running.push(node);
+  const node = startCoterie(['start', '--port', String(port), '--name', 'n1', ...args], env, { openFiles, output });
   await answering(port);
   return { node, port };
 }
@@ -55,8 +45,7 @@ it.each([
   ['', []],
   [', also one that is to leave the cluster first', ['--leave-on-shutdown', 'yes', '--leave-timeout', '1s']],
 ])('SIGTERM stops a node that is still waiting for its disk%s', SLOW, async (_, flags) => {
-  const directory = temporaryDirectory();
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryDir();
   const holder = (await FileDisk.open(join(directory, 'store'))) as FileDisk;
   const { node } = await start(['--data-dir', directory, '--shutdown-timeout', '1s', ...flags]);
   node.child.kill('SIGTERM');
@@ -70,8 +59,7 @@ it(
   SLOW,
   async () => {
     const { node } = await start();
-    node.child.kill('SIGTERM');
-    await node.ended;
+    await node.end('SIGTERM');
     const lines = node.stdout
       .trimEnd()
       .split('\n')
@@ -86,12 +74,8 @@ it.skipIf(!mayMount)(
   'logging to a full disk resumes when space is free, and the last line is written before the exit',
   SLOW,
   async () => {
-    const directory = temporaryDirectory();
-    const fileSystem = new SmallFileSystem(join(directory, 'small'), 1 << 20);
-    onTestFinished(() => {
-      fileSystem.unmount();
-      rmSync(directory, { recursive: true });
-    });
+    const fileSystem = new SmallFileSystem(join(temporaryDir(), 'small'), 1 << 20);
+    onTestFinished(() => fileSystem.unmount());
     const [log, ballast] = [join(fileSystem.path, 'log'), join(fileSystem.path, 'ballast')];
     const output = openSync(log, 'a');
     expect(() => writeFileSync(ballast, Buffer.alloc(2 << 20))).toThrow('ENOSPC');
@@ -121,23 +105,20 @@ it('a node that cannot write its last changes exits with status 1', SLOW, async 
 
 it('log-format: pretty writes human-readable lines, including the last one', SLOW, async () => {
   const { node } = await start(['--log-format', 'pretty']);
-  node.child.kill('SIGTERM');
-  await node.ended;
+  await node.end('SIGTERM');
   expect(node.stdout).toMatch(/^\[\d\d:\d\d:\d\d\.\d{3}\] INFO: .*\n/);
   expect(node.stdout).toMatch(/INFO: stopped\n$/);
 });
 
 it('log-level: error omits lower levels', SLOW, async () => {
   const { node } = await start(['--log-level', 'error']);
-  node.child.kill('SIGTERM');
-  await node.ended;
+  await node.end('SIGTERM');
   expect(node.stdout).toBe('');
 });
 
 it('a node that is reachable without a secret logs a warning, and never logs a secret', SLOW, async () => {
   const { node } = await start(['--bind', '0.0.0.0', '--bus-bind', '127.0.0.1'], { COTERIE_CLUSTER_SECRET: 'hunter2' });
-  node.child.kill('SIGTERM');
-  await node.ended;
+  await node.end('SIGTERM');
   expect(node.stdout).toContain('set COTERIE_PASSWORD');
   expect(node.stdout).not.toContain('set COTERIE_CLUSTER_SECRET');
   expect(node.stdout).not.toContain('hunter2');

@@ -8,7 +8,7 @@ import { Authority } from '../io/tls/authority.ts';
 import { freePortRange } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
-import { CoterieProcess, coterie } from './coterie-process.ts';
+import { CoterieProcess, coterie, failure } from './coterie-process.ts';
 
 const authority = new Authority();
 const foreign = new Authority('foreign');
@@ -31,10 +31,7 @@ describe('with a coterie cluster that accepts only TLS', () => {
     cluster = new CoterieProcess(['cluster', ...flagsOf({ ...ports, ...settings })]);
     await cluster.printed(/Ctrl-C to stop all nodes/);
   });
-  afterAll(async () => {
-    cluster.child.kill('SIGTERM');
-    await cluster.ended;
-  });
+  afterAll(() => cluster.end('SIGTERM'));
 
   it('the command that it suggests works', async () => {
     const [, args] = await cluster.printed(/coterie(?: --)? (status .*)$/m);
@@ -81,7 +78,7 @@ describe('with a coterie cluster that accepts only TLS', () => {
       .slice(1)
       .map(word => word.replace(/^--/, '--source-'));
     const run = (...more: string[]) => coterie(['import', `rediss://127.0.0.1:${redisPort}`, ...node, ...TLS, ...more]);
-    expect(await run()).toMatchObject({ status: 1, stderr: expect.stringContaining('its certificate is not trusted') });
+    expect(await run()).toMatchObject(failure('its certificate is not trusted'));
     expect(await run(...source)).toMatchObject({ status: 0, stderr: '' });
     expect(await send(['SELECT', '3'], ['GET', 'imported'])).toEqual(['OK', 'v']);
   });
@@ -123,5 +120,5 @@ it.each(['start', 'cluster'])('%s exits with status 2 and one line if a file can
 
 it('cluster refuses port ranges that overlap', async () => {
   const { status, stderr } = await coterie(['cluster', '--port', '7001', '--http-port', '7003']);
-  expect({ status, stderr }).toEqual({ status: 2, stderr: expect.stringContaining('port 7003 would be used twice') });
+  expect({ status, stderr }).toEqual(failure('port 7003 would be used twice', 2));
 });

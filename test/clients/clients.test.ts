@@ -2,11 +2,10 @@ import { execFile, execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { RedisProcess } from '../commands/redis-process.ts';
-import { TestCluster } from '../e2e/test-cluster.ts';
+import { describe, expect, it } from 'vitest';
+import { sharedCluster, startCluster } from '../e2e/test-cluster.ts';
 import { Authority, openssl } from '../io/tls/authority.ts';
-import { freePorts } from '../support/free-ports.ts';
+import { startRedis } from '../migration/redis-server.ts';
 
 const HERE = fileURLToPath(new URL('.', import.meta.url));
 
@@ -37,36 +36,27 @@ function certificateVariables(): Record<string, string> {
 }
 
 describe.each(PROGRAMS)('%s', (_, program, ...args) => {
-  let redis: RedisProcess;
-  let redisPort: number;
-  let cluster: TestCluster;
+  const cluster = sharedCluster(3, LONG_TIMEOUT);
 
   const run = async (...more: readonly string[]): Promise<string> =>
     (await promisify(execFile)(program, [...args, ...more], { cwd: HERE, env })).stdout;
-
-  beforeAll(async () => {
-    redisPort = (await freePorts(1))[0]!;
-    redis = await RedisProcess.start('--port', String(redisPort));
-    cluster = await TestCluster.start(3, LONG_TIMEOUT);
-  });
-  afterAll(() => Promise.all([redis.stop(), cluster.stop()]));
+  const onRedis = async (): Promise<string> => run(`${(await startRedis()).url}/0`);
 
   it('behaves on database 3 of three nodes as on a Redis server', async () => {
-    const expected = await run(`redis://127.0.0.1:${redisPort}/0`);
+    const expected = await onRedis();
     expect(expected).toContain('news');
     for (const { port } of cluster.nodes) expect(await run(`redis://127.0.0.1:${port}/3`)).toBe(expected);
   });
 
   it('finds each key at the node that has it, as a cluster client', async () => {
-    expect(await run(`redis://127.0.0.1:${cluster.nodes[0]!.port}`, 'cluster')).toBe('100\n');
+    expect(await run(`redis://127.0.0.1:${cluster.port}`, 'cluster')).toBe('100\n');
   });
 
   it('does both with TLS, a client certificate and a user', async () => {
-    const secured = await TestCluster.startWithTls(3, authority, LONG_TIMEOUT);
-    onTestFinished(() => secured.stop());
+    const secured = await startCluster(3, LONG_TIMEOUT, { authority });
     await secured.admitOnly({ username: 'app', password: 'secret' });
     const urls = secured.nodes.map(({ port }) => `rediss://app:secret@127.0.0.1:${port}`);
-    expect(await run(`${urls[1]}/3`)).toBe(await run(`redis://127.0.0.1:${redisPort}/0`));
+    expect(await run(`${urls[1]}/3`)).toBe(await onRedis());
     expect(await run(urls[0]!, 'cluster')).toBe('100\n');
   });
 });

@@ -1,11 +1,10 @@
 import { spawn } from 'node:child_process';
-import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { expect, it, onTestFinished } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
-import { run, temporaryDir } from '../cli/server-process.ts';
+import { run } from '../cli/server-process.ts';
 import { untilShards } from '../e2e/shards-of.ts';
-import { flagsOf, TestCluster } from '../e2e/test-cluster.ts';
+import { flagsOf, ON_DISK, PRESET, startCluster } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { HERE, JAVA } from './writer.ts';
 
@@ -45,18 +44,12 @@ async function mastersSeenBy(port: number): Promise<readonly number[]> {
 it('cluster clients write to each master and scan each key once, through a resharding, a leave and a failover', {
   timeout: 900_000,
 }, async () => {
-  const directory = temporaryDir();
-  const cluster = await TestCluster.start(5, name =>
-    flagsOf({
-      preset: 'redis',
-      shards: 3,
-      'cluster-view': 'redis',
-      'replica-ports': '0,0',
-      'data-dir': join(directory, name),
-    }),
-  );
-  onTestFinished(() => cluster.stop());
-  const { port } = cluster.nodes[0]!;
+  const cluster = await startCluster(5, [
+    PRESET,
+    ON_DISK,
+    flagsOf({ shards: 3, 'cluster-view': 'redis', 'replica-ports': '0,0' }),
+  ]);
+  const { port } = cluster;
   await untilShards(port, 3);
   const clients = Object.entries(PROGRAMS).map(([name, command]) => ({ name, round: start(command, port) }));
   let rounds = 0;
@@ -88,7 +81,7 @@ it('cluster clients write to each master and scan each key once, through a resha
   await check('at the start', 3);
   expect(await coterie(['reshard', '-p', `${port}`, '--db', '0', '--shards', '5'])).toMatchObject({ status: 0 });
   await check('after a resharding', 5);
-  expect(await coterie(['leave', '-p', `${cluster.nodes[4]!.port}`])).toMatchObject({ status: 0 });
+  expect(await cluster.nodes[4]!.cli('leave')).toMatchObject({ status: 0 });
   await check('after a leave', 4);
   await cluster.nodes[3]!.end('SIGKILL');
   await check('after a failover', 3, true);

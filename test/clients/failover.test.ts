@@ -1,8 +1,6 @@
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { TestCluster, type TestNode } from '../e2e/test-cluster.ts';
-import { leaderOf } from '../programs/leader-of.ts';
-import { freePorts } from '../support/free-ports.ts';
+import { flagsOf, sharedCluster, type TestNode } from '../e2e/test-cluster.ts';
 import { addressesOf, JAVA, SOME, Writer } from './writer.ts';
 
 /**
@@ -52,34 +50,31 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
 describe.each(Object.entries(SCENARIOS))('After %s', (_, { fault, hasPreset, usesSentinelPort, except = [] }) => {
   const [flags, db] = hasPreset ? [['--preset', 'redis'], 0] : [[], 3];
   const names = Object.keys(WRITERS).filter(name => !except.includes(name));
-  let cluster: TestCluster;
-  let survivor: number;
+  const cluster = sharedCluster(3, ({ sentinelPort }) => [
+    flags,
+    flagsOf({ 'fault-commands': 'yes', 'sentinel-port': sentinelPort }),
+  ]);
+  let survivor: TestNode;
   const writers = new Map<string, Writer>();
   const hasContinued = new Map<string, boolean>();
 
   beforeAll(async () => {
-    const ports = await freePorts(3);
-    const sentinelPortOf = (name: string): number => ports[Number(name.slice(1)) - 1]!;
-    const flagsOf = (name: string) => ['--fault-commands', 'yes', '--sentinel-port', String(sentinelPortOf(name))];
-    cluster = await TestCluster.start(3, name => [...flags, ...flagsOf(name)]);
     await cluster.client(0, db).set('started', 'yes');
-    const leader = await leaderOf(cluster.nodes[0]!.port);
     // The hardest order: clients query the failed node first.
-    const nodes = cluster.nodes.toSorted((a, b) => Number(b.name === leader) - Number(a.name === leader));
-    const sentinels = nodes.map(({ name, port }) => (usesSentinelPort ? sentinelPortOf(name) : port));
+    const nodes = await cluster.leaderFirst();
+    const sentinels = nodes.map(({ port, sentinelPort }) => (usesSentinelPort ? sentinelPort : port));
     for (const name of names)
       writers.set(name, new Writer(WRITERS[name]!, { SENTINELS: addressesOf(sentinels), DB: String(db), KEY: name }));
     await Promise.all([...writers.values()].map(writer => writer.continues()));
 
-    const current = await leaderOf(cluster.nodes[0]!.port);
-    survivor = cluster.nodes.findIndex(({ name }) => name !== current);
-    await fault(cluster.nodes.find(({ name }) => name === current)!, cluster.client(survivor));
+    const [master, follower] = await cluster.leaderFirst();
+    survivor = follower;
+    await fault(master, cluster.client(survivor));
     await Promise.all([...writers].map(async ([name, writer]) => hasContinued.set(name, await writer.continues())));
     for (const writer of writers.values()) writer.stop();
   });
   afterAll(() => {
     for (const writer of writers.values()) writer.stop();
-    return cluster.stop();
   });
 
   it.each(names)('%s continues, and loses no acknowledged write', async name => {

@@ -1,9 +1,6 @@
-import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
-import { temporaryDir } from '../cli/server-process.ts';
-import { TestCluster } from '../e2e/test-cluster.ts';
-import { leaderOf } from '../programs/leader-of.ts';
+import { ON_DISK, startCluster } from '../e2e/test-cluster.ts';
 import { addressesOf, JAVA, Writer } from './writer.ts';
 
 const FLAGS = ['--preset', 'redis', '--cluster-enabled', 'yes'];
@@ -21,9 +18,7 @@ it.each([
   ['see no error', false],
   ['continue after kills', true],
 ])('cluster clients lose no write from 1 to 6 to 2 shards, and %s', async (_, hasKills) => {
-  const directory = temporaryDir();
-  const cluster = await TestCluster.start(5, name => [...FLAGS, '--data-dir', join(directory, name)]);
-  onTestFinished(() => cluster.stop());
+  const cluster = await startCluster(5, [FLAGS, ON_DISK]);
   const ports = cluster.nodes.map(({ port }) => port);
   await cluster.client(0).mset(Array.from({ length: 40_000 }, (_, i) => [`ballast${i}`, 'x'.repeat(200)]).flat());
   const writers = Object.entries(WRITERS).map(([name, command]) => {
@@ -40,11 +35,8 @@ it.each([
     if (hasKills) {
       await allContinue();
       await allContinue();
-      const leader = await leaderOf(ports[0]!);
-      const victim = cluster.nodes.find(({ name }) => name === leader) ?? cluster.nodes[1]!;
-      await victim.end('SIGKILL');
-      victim.start();
-      await cluster.untilWhole();
+      const [victim] = await cluster.leaderFirst();
+      await cluster.restart('SIGKILL', [victim]);
     }
     expect(await resharding).toMatchObject({ status: 0 });
     await allContinue();

@@ -3,30 +3,23 @@ import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { globSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { readArchiveFile } from '../../src/io/archive/archive-file.ts';
 import { SlotCoverage } from '../../src/strong/keyspace/snapshot/slot-coverage.ts';
-import { coterie } from '../cli/coterie-process.ts';
+import { coterie, failure } from '../cli/coterie-process.ts';
 import { temporaryDir } from '../cli/server-process.ts';
-import { freePorts } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { archiveInfo, bytesIn, documented, untilArchived } from './archives.ts';
-import { nodesSeenBy, TestCluster, type TestNode } from './test-cluster.ts';
+import { type Flags, nodesSeenBy, ON_DISK, startCluster, type TestNode, WITH_HTTP } from './test-cluster.ts';
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 
-async function archivingNode(...more: readonly string[]) {
+async function archivingNode(...more: readonly Flags[]) {
   const root = temporaryDir();
   const [data, archive] = [join(root, 'data'), join(root, 'archive')];
   const paths = { '/var/lib/coterie': data, '/mnt/archive': archive, '/mnt/fetched': archive };
-  const cluster = await TestCluster.start(1, [
-    ...documented('start', paths).slice(1),
-    '--archive-interval',
-    '100ms',
-    ...more,
-  ]);
-  onTestFinished(() => cluster.stop());
+  const cluster = await startCluster(1, [documented('start', paths).slice(1), '--archive-interval', '100ms', more]);
   const node = cluster.nodes[0]!;
   const strong = cluster.client(0, 3);
   const target = ['-p', String(node.port)];
@@ -34,8 +27,7 @@ async function archivingNode(...more: readonly string[]) {
   const restore = (time: string, ...flags: readonly string[]) =>
     coterie(['restore', '--from', archive, '--until', time, ...target, ...flags]);
   const start = async (): Promise<void> => {
-    node.start();
-    await cluster.untilWhole();
+    await cluster.start([node]);
     await until('the client has reconnected', async () => (await strong.incr('tick')) > 0);
   };
   await moment();
@@ -153,13 +145,8 @@ it('names a restore point, restores it, and removes it', SLOW, async () => {
 });
 
 it('takes a shard from a node that has since lost its disk, if that was ahead', SLOW, async () => {
-  const root = temporaryDir();
-  const archive = join(root, 'archive');
-  const cluster = await TestCluster.start(3, name => [
-    ...['--data-dir', join(root, name), '--archive-dir', archive],
-    ...['--archive-interval', '100ms'],
-  ]);
-  onTestFinished(() => cluster.stop());
+  const archive = join(temporaryDir(), 'archive');
+  const cluster = await startCluster(3, [ON_DISK, '--archive-dir', archive, '--archive-interval', '100ms']);
   const [n1, n2, n3] = cluster.nodes as [TestNode, TestNode, TestNode];
   const [eventual, strong] = [cluster.client(0), cluster.client(0, 3)];
   const untilAllArchived = (...nodes: readonly TestNode[]) =>
@@ -170,14 +157,13 @@ it('takes a shard from a node that has since lost its disk, if that was ahead', 
   await until('it takes a write', async () => (await strong.set('k', 'acknowledged')) === 'OK');
   await untilAllArchived(n1, n2);
   for (const node of [n1, n2]) await node.end('SIGKILL');
-  for (const { name } of [n1, n2]) rmSync(join(root, name), { recursive: true });
+  for (const { dir } of [n1, n2]) rmSync(dir, { recursive: true });
   for (const node of cluster.nodes) node.start();
   await untilAllArchived(n1, n2, n3);
   await cluster.stop();
 
-  const target = await TestCluster.start(1);
-  onTestFinished(() => target.stop());
-  const restored = await coterie(['restore', '--from', archive, '--until', 'latest', '-p', `${target.nodes[0]!.port}`]);
+  const target = await startCluster(1);
+  const restored = await target.cli('restore', '--from', archive, '--until', 'latest');
   expect(restored).toMatchObject({ status: 0, stderr: '', stdout: expect.stringContaining('where it was ahead') });
   expect(await target.client(0, 3).get('k')).toBe('acknowledged');
 });
@@ -202,12 +188,9 @@ it('steps back from a moment that lacks slots, and names a damaged file with the
   const files = globSync(`${archive}/n1/*/*.log`).sort();
   const file = files[files.findIndex(path => path.includes(`-${Date.parse(whole)}.`)) + 1]!;
   truncateSync(file, 20);
-  const failure = {
-    status: 1,
-    stderr: expect.stringContaining(`${file} is damaged: its chain is whole until ${whole}`),
-  };
-  expect(await coterie(['archive', '--verify', archive])).toMatchObject(failure);
-  expect(await restore(later, '--overwrite')).toMatchObject({ ...failure, stdout: '' });
+  const damaged = failure(`${file} is damaged: its chain is whole until ${whole}`);
+  expect(await coterie(['archive', '--verify', archive])).toMatchObject(damaged);
+  expect(await restore(later, '--overwrite')).toMatchObject({ ...damaged, stdout: '' });
   rmSync(file);
   expect((await coterie(['archive', archive])).stderr).toContain(
     `${basename(file).slice(0, 8)}* is missing: its chain is whole until ${whole}`,
@@ -217,14 +200,8 @@ it('steps back from a moment that lacks slots, and names a damaged file with the
 });
 
 it('accepts writes while the archive fails or hangs, reports that, and catches up without a gap', SLOW, async () => {
-  const [httpPort] = await freePorts(1);
-  const { node, strong, archive, moment, restore, start } = await archivingNode(
-    '--http-port',
-    String(httpPort),
-    '--shutdown-timeout',
-    '2s',
-  );
-  const get = async (path: string): Promise<string> => (await fetch(`http://127.0.0.1:${httpPort}${path}`)).text();
+  const { node, strong, archive, moment, restore, start } = await archivingNode(WITH_HTTP, '--shutdown-timeout', '2s');
+  const get = async (path: string): Promise<string> => (await fetch(`http://127.0.0.1:${node.httpPort}${path}`)).text();
   const write = async (key: string): Promise<void> => {
     for (let i = 0; i < 10; i++) await strong.set(key, Buffer.alloc(1 << 20, i));
   };
@@ -287,25 +264,17 @@ it('archives no users, and leaves nothing behind once it is turned off', SLOW, a
     .join();
   expect([content.includes('some-key'), content.includes('some-user')]).toEqual([true, false]);
 
-  const plain = await TestCluster.start(1, ['--data-dir', data]);
-  onTestFinished(() => plain.stop());
+  const plain = await startCluster(1, ['--data-dir', data]);
   await until('the spool is gone', () => !readdirSync(join(data, 'store')).includes('unarchived'));
-  expect(await archiveInfo(plain.nodes[0]!.port, 'lag_ms')).toBeUndefined();
+  expect(await archiveInfo(plain.port, 'lag_ms')).toBeUndefined();
 });
 
 it('takes nothing from a node that has left, and still archives its stale keys', SLOW, async () => {
-  const { cluster, strong, data, archive, moment, restore } = await archivingNode();
-  const other = await cluster.add('n2', [
-    '--data-dir',
-    `${data}2`,
-    '--archive-dir',
-    archive,
-    '--shutdown-timeout',
-    '1m',
-  ]);
+  const { cluster, strong, archive, moment, restore } = await archivingNode();
+  const other = await cluster.add('n2', [ON_DISK, '--archive-dir', archive, '--shutdown-timeout', '1m']);
   await cluster.untilWhole();
   await until('n2 has a base', async () => Number(await archiveInfo(other.port, 'last_time_ms')) > 0);
-  await until('n2 has left', async () => (await coterie(['leave', '-p', String(other.port)])).status === 0);
+  await until('n2 has left', async () => (await other.cli('leave')).status === 0);
   await until('n1 knows that', async () => !(await nodesSeenBy(strong)).has('n2'));
   const time = await moment();
   await other.end('SIGTERM');

@@ -2,10 +2,10 @@ import { execFile } from 'node:child_process';
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
 import { hasRedis, hasRedisCli, REDIS_CLI } from '../commands/redis-process.ts';
-import { RedisServer } from '../migration/redis-server.ts';
+import { type RedisServer, startRedis } from '../migration/redis-server.ts';
 import { fill } from '../migration/workload.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
@@ -35,12 +35,6 @@ const LATER_WRITES = [
 ];
 
 describe.runIf(hasRedis() && hasRedisCli())('A backup job of a Redis that coterie server has replaced', () => {
-  async function started(...options: readonly string[]): Promise<RedisServer> {
-    const redis = await RedisServer.start(options);
-    onTestFinished(() => redis.stop());
-    return redis;
-  }
-
   async function contentOf(redis: RedisServer): Promise<unknown[]> {
     return [await redis.digest(), await run(redis.port, 'XPENDING key:4 readers', 'FUNCTION LIST WITHCODE')];
   }
@@ -50,7 +44,7 @@ describe.runIf(hasRedis() && hasRedisCli())('A backup job of a Redis that coteri
     ['the appendonlydir', AOF_JOB, ['--appendonly', 'yes']],
   ])('copies %s with the later writes, which Redis restores', SLOW, async (_, job, options) => {
     const dir = temporaryDir();
-    const old = await started('--dir', dir, ...options);
+    const old = await startRedis(['--dir', dir, ...options]);
     const { port } = old;
     /** Runs the job, and starts a Redis on its copy. */
     const backUpAndRestore = async (): Promise<RedisServer> => {
@@ -59,7 +53,7 @@ describe.runIf(hasRedis() && hasRedisCli())('A backup job of a Redis that coteri
       const [last] = await run(port, 'LASTSAVE');
       await until('a second has begun', () => Date.now() / 1000 >= Number(last) + 1);
       await promisify(execFile)('sh', ['-c', job, 'job', REDIS_CLI, `${port}`, to]);
-      const restored = await started('--dir', to, ...options, '--save', '');
+      const restored = await startRedis(['--dir', to, ...options, '--save', '']);
       await until('it has loaded the copy', async () => (await restored.info('loading')) === 0);
       return restored;
     };
@@ -77,6 +71,6 @@ describe.runIf(hasRedis() && hasRedisCli())('A backup job of a Redis that coteri
     expect(restored).not.toEqual(atSwitch);
 
     const [kept] = globSync('before-coterie-*', { cwd: dir });
-    expect(await contentOf(await started('--dir', join(dir, kept!), ...options, '--save', ''))).toEqual(atSwitch);
+    expect(await contentOf(await startRedis(['--dir', join(dir, kept!), ...options, '--save', '']))).toEqual(atSwitch);
   });
 });

@@ -1,17 +1,15 @@
 // @module-tag slow
 
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { Backup } from '../../src/tools/backup/backup.ts';
 import { MergedRecords } from '../../src/tools/backup/merged-records.ts';
-import { coterie } from '../cli/coterie-process.ts';
 import { freePortRange } from '../support/free-ports.ts';
 import { isLong } from '../support/long.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { ON_DISK, sharedCluster, startCluster, withConfig } from './test-cluster.ts';
 
 const NAMES = { 0: 'eventual', 1: 'quorum', 2: 'mirror', 3: 'strong' } as const;
 const DBS = [0, 1, 2, 3] as const;
@@ -95,8 +93,7 @@ class Counter {
 }
 
 describe('a backup of three nodes', () => {
-  let directory: string;
-  let source: TestCluster;
+  const source = sharedCluster(3, [withConfig(CONFIG), ON_DISK]);
   const expected = new Map<number, Map<string, Expected>>();
   const counters = new Map<number, Counter>();
   /** What had been acknowledged when the backup began, by key. */
@@ -104,16 +101,12 @@ describe('a backup of three nodes', () => {
   let paths: string[] = [];
 
   beforeAll(async () => {
-    directory = temporaryDirectory();
-    const config = join(directory, 'coterie.yaml');
-    writeFileSync(config, CONFIG);
-    source = await TestCluster.start(3, name => ['--config', config, '--data-dir', join(directory, name)]);
     for (const db of DBS) expected.set(db, await writeKeys(source.client(db % 3, db), db));
     // At W = 1 the other replicas lag; a write that only one replica has is still in that replica's backup.
     for (const db of DBS) counters.set(db, new Counter(source.client(2, db), db));
     await until('all write', () => [...counters.values()].every(({ count }) => count > 50));
     for (const { acknowledged } of counters.values()) for (const [key, n] of acknowledged) before.set(key, n);
-    const { status, stdout, stderr } = await coterie(['backup', '-p', portOf(source, 1), '--all', 'e2e']);
+    const { status, stdout, stderr } = await source.nodes[1]!.cli('backup', '--all', 'e2e');
     expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
     paths = stdout
       .trim()
@@ -122,35 +115,25 @@ describe('a backup of three nodes', () => {
     await Promise.all([...counters.values()].map(counter => counter.end()));
   });
 
-  afterAll(async () => {
-    await source?.stop();
-    rmSync(directory, { recursive: true, force: true });
-  });
-
   it("is stored beside each node's data directory", () => {
-    expect(paths.sort()).toEqual(['n1', 'n2', 'n3'].map(name => join(directory, `${name}-backups`, 'e2e', name)));
+    expect(paths.sort()).toEqual(source.nodes.map(({ name, dir }) => join(`${dir}-backups`, 'e2e', name)));
   });
 
   it.each(isLong ? [1, 2] : [2])(
     'is restored into a cluster of %i: every key, every expiry, nothing that was gone',
     async size => {
-      const target = await TestCluster.start(size);
-      try {
-        const port = portOf(target, size - 1);
-        const { status, stdout, stderr } = await coterie(['restore', '-p', port, '--from', ...paths]);
-        expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
-        for (const db of DBS) {
-          const live = [...expected.get(db)!.values()].filter(({ value }) => value !== null).length;
-          expect(stdout).toContain(`keyspace ${db} (${NAMES[db]}): ${live + 10} keys\n`);
-          for (let i = 0; i < size; i++) {
-            const client = target.client(i, db);
-            await until('every replica has every key', async () => (await client.dbsize()) === live + 10);
-            expect(await wrongKeys(client, expected.get(db)!)).toEqual([]);
-          }
-          await compareCounters(target.client(0, db), counters.get(db)!);
+      const target = await startCluster(size);
+      const { status, stdout, stderr } = await target.nodes.at(-1)!.cli('restore', '--from', ...paths);
+      expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
+      for (const db of DBS) {
+        const live = [...expected.get(db)!.values()].filter(({ value }) => value !== null).length;
+        expect(stdout).toContain(`keyspace ${db} (${NAMES[db]}): ${live + 10} keys\n`);
+        for (let i = 0; i < size; i++) {
+          const client = target.client(i, db);
+          await until('every replica has every key', async () => (await client.dbsize()) === live + 10);
+          expect(await wrongKeys(client, expected.get(db)!)).toEqual([]);
         }
-      } finally {
-        await target.stop();
+        await compareCounters(target.client(0, db), counters.get(db)!);
       }
     },
   );
@@ -164,25 +147,21 @@ describe('a backup of three nodes', () => {
   }
 
   it("is a point-in-time snapshot of a node: it holds a prefix of each client's writes", async () => {
-    const alone = await TestCluster.start(1, ['--data-dir', join(directory, 'alone')]);
-    try {
-      const counter = new Counter(alone.client(0, 1), 1);
-      await until('it writes', () => counter.count > 200);
-      const path = (await alone.client(0).call('COTERIE', 'BACKUP', 'moment')) as string;
-      const atMost = counter.count;
-      await counter.end();
-      const last = (await numbersIn(path)).sort((a, b) => a - b);
-      expect(last).toHaveLength(10);
-      expect(last.map(n => n - last[0]!)).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
-      expect(last[9]).toBeGreaterThan(200);
-      expect(last[9]).toBeLessThanOrEqual(atMost);
-    } finally {
-      await alone.stop();
-    }
+    const alone = await startCluster(1, ON_DISK);
+    const counter = new Counter(alone.client(0, 1), 1);
+    await until('it writes', () => counter.count > 200);
+    const path = (await alone.client(0).call('COTERIE', 'BACKUP', 'moment')) as string;
+    const atMost = counter.count;
+    await counter.end();
+    const last = (await numbersIn(path)).sort((a, b) => a - b);
+    expect(last).toHaveLength(10);
+    expect(last.map(n => n - last[0]!)).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+    expect(last[9]).toBeGreaterThan(200);
+    expect(last[9]).toBeLessThanOrEqual(atMost);
   });
 
   it('cannot be used as a data directory, and is left unchanged by a node that tries', async () => {
-    const node = await source.add('n1', ['--data-dir', paths[0]!]);
+    const node = await source.addOutsider('n1', ['--data-dir', paths[0]!]);
     await until('it has ended', () => node.exitCode !== null);
     expect(node.exitCode).toBe(1);
     expect(node.output).toMatch(/^coterie: .*: it is a backup: .* coterie restore .*\n$/m);
@@ -191,8 +170,6 @@ describe('a backup of three nodes', () => {
     await backup.close();
   });
 });
-
-const portOf = (cluster: TestCluster, index: number) => String(cluster.nodes[index]!.port);
 
 async function numbersIn(path: string): Promise<number[]> {
   const backup = await Backup.open(path);
@@ -217,18 +194,13 @@ async function wrongKeys(client: Redis, expected: ReadonlyMap<string, Expected>)
 }
 
 it('a backup names the keyspaces that evict by age when it is made', async () => {
-  const directory = temporaryDirectory();
-  const cluster = await TestCluster.start(1, name => ['--data-dir', join(directory, name), '--maxmemory', '8mb']);
-  onTestFinished(async () => {
-    await cluster.stop();
-    rmSync(directory, { recursive: true, force: true });
-  });
+  const cluster = await startCluster(1, [ON_DISK, '--maxmemory', '8mb']);
   const client = cluster.client(0, 0);
   const found: (readonly number[])[] = [];
   for (const policy of ['allkeys-lru', 'volatile-lru']) {
     await client.config('SET', 'db2.maxmemory-policy', policy);
     await client.call('COTERIE', 'BACKUP', policy);
-    const backup = await Backup.open(join(directory, 'n1-backups', policy, 'n1'));
+    const backup = await Backup.open(join(cluster.directory, 'n1-backups', policy, 'n1'));
     found.push(await backup.caches());
     await backup.close();
   }
@@ -236,17 +208,12 @@ it('a backup names the keyspaces that evict by age when it is made', async () =>
 });
 
 it('backup --all reaches nodes that announce an address which only their clients can use', async () => {
-  const directory = temporaryDirectory();
   const unused = String(await freePortRange(1));
-  const cluster = await TestCluster.start(2, name => ['--data-dir', join(directory, name), '--announce-port', unused]);
-  onTestFinished(async () => {
-    await cluster.stop();
-    rmSync(directory, { recursive: true, force: true });
-  });
-  const { status, stdout, stderr } = await coterie(['backup', '-p', `${cluster.nodes[0]!.port}`, '--all', 'monday']);
+  const cluster = await startCluster(2, [ON_DISK, '--announce-port', unused]);
+  const { status, stdout, stderr } = await cluster.cli('backup', '--all', 'monday');
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
   for (const name of ['n1', 'n2']) {
-    const path = join(directory, `${name}-backups`, 'monday', name);
+    const path = join(cluster.directory, `${name}-backups`, 'monday', name);
     expect([stdout.includes(`${name}: ${path}\n`), existsSync(path)]).toEqual([true, true]);
   }
 });

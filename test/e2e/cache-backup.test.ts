@@ -1,11 +1,8 @@
 // @module-tag slow
 
-import { rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import { coterie } from '../cli/coterie-process.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
-import { TestCluster } from './test-cluster.ts';
+import { expect, it } from 'vitest';
+import { type coterie, failure } from '../cli/coterie-process.ts';
+import { ON_DISK, sharedCluster, withConfig } from './test-cluster.ts';
 
 const CONFIG = `
 request-timeout: 10s
@@ -14,24 +11,13 @@ keyspaces:
   - { db: 1, name: strong, policy: strong, ttl: 1h }
 `;
 
-const directory = temporaryDirectory();
-let cluster: TestCluster;
-
-beforeAll(async () => {
-  const config = join(directory, 'coterie.yaml');
-  writeFileSync(config, CONFIG);
-  cluster = await TestCluster.start(1, ['--config', config, '--data-dir', join(directory, 'n1')]);
-});
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
+const cluster = sharedCluster(1, [withConfig(CONFIG), ON_DISK]);
 
 /** Backs up the node and deletes all keys. @returns the function that restores them. */
 async function backUpAndFlush(name: string): Promise<() => ReturnType<typeof coterie>> {
-  const backup = (await cluster.client(0).call('COTERIE', 'BACKUP', name)) as string;
+  const backup = await cluster.backUp(name);
   await cluster.client(0).flushall();
-  return () => coterie(['restore', '-p', String(cluster.nodes[0]!.port), '--from', backup]);
+  return () => cluster.cli('restore', '--from', backup);
 }
 
 it('persistent keys come back from a backup without the default TTL of their keyspace', async () => {
@@ -49,6 +35,6 @@ it('a hash with expiring fields that is evicted while it is restored is reported
   await client.call('HSETEX', 'large', 'EX', 3_600, 'FIELDS', fields.length, ...fields.flat());
   const restore = await backUpAndFlush('evicted');
   await client.config('SET', 'maxmemory-policy', 'allkeys-random', 'maxmemory', '1100kb');
-  expect(await restore()).toMatchObject({ status: 1, stderr: expect.stringContaining('not restored') });
+  expect(await restore()).toMatchObject(failure('not restored'));
   expect(await client.exists('large')).toBe(0);
 });

@@ -1,11 +1,11 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { hasRedisCli, REDIS_CLI } from '../commands/redis-process.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { sharedCluster } from './test-cluster.ts';
 
 const MAX_BYTES = 1 << 20;
 /** Most values are stored in the slab, and every tenth outside it. */
@@ -29,12 +29,7 @@ async function infoOf(client: Redis, field: string): Promise<string> {
 
 // `npm run bench -- cache-soak` is the long version, which also watches resident memory.
 describe('Three nodes as a cache', { ...SLOW, timeout: 120_000 }, () => {
-  let cluster: TestCluster;
-  beforeAll(async () => {
-    cluster = await TestCluster.start(3, ['--maxmemory', '1mb', '--maxmemory-policy', 'allkeys-lru']);
-  }, 120_000);
-  afterAll(() => cluster.stop());
-
+  const cluster = sharedCluster(3, ['--maxmemory', '1mb', '--maxmemory-policy', 'allkeys-lru']);
   it.for([0, 3])('shows hot keys to redis-cli in database %d, once CONFIG SET has chosen LFU', async (db, { skip }) => {
     if (!hasRedisCli()) skip();
     const client = cluster.client(0, db);
@@ -46,7 +41,7 @@ describe('Three nodes as a cache', { ...SLOW, timeout: 120_000 }, () => {
     await client.config('RESETSTAT');
     await Promise.all([...Array.from({ length: 200 }, () => client.get('hot')), client.mget('hot', 'none', 'nil')]);
     expect([await infoOf(client, 'keyspace_hits'), await infoOf(client, 'keyspace_misses')]).toEqual(['201', '2']);
-    const flags = ['-p', String(cluster.nodes[0]!.port), '-n', String(db), '--hotkeys'];
+    const flags = ['-p', String(cluster.port), '-n', String(db), '--hotkeys'];
     const { stdout } = await promisify(execFile)(REDIS_CLI, flags);
     expect(stdout.match(/hot key found with counter: \d+\tkeyname: .*/g)).toEqual([expect.stringContaining('hot"')]);
     await client.config('SET', setting, '');
@@ -60,8 +55,7 @@ describe('Three nodes as a cache', { ...SLOW, timeout: 120_000 }, () => {
     await cluster.untilWhole(['n3']);
     await until('a leader', async () => (await clients[3]!.set('elected', '1').catch(() => '')) === 'OK');
     for (const client of clients) expect(await fill(client, KEYS)).toEqual([]);
-    cluster.nodes[2]!.start();
-    await cluster.untilWhole();
+    await cluster.start([cluster.nodes[2]!]);
     for (const [db, client] of clients.entries()) {
       await until('convergence', async () => (await client.call('COTERIE', 'CONVERGED', db).catch(() => -1)) === 0);
       const [, used, evicted] = /used_bytes=(\d+).*evicted_keys=(\d+)/.exec(await infoOf(client, `keyspace_${db}`))!;

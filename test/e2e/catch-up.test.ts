@@ -1,22 +1,20 @@
 // @module-tag slow
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished, vi } from 'vitest';
-import { temporaryDir } from '../cli/server-process.ts';
+import { expect, it, vi } from 'vitest';
 import { DEADLINE_MS } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { ON_DISK, startCluster } from './test-cluster.ts';
 
 const STRONG_DB = 3;
 
 it('A restarted voter gets what it has missed from files, which are then deleted', async () => {
-  const directory = temporaryDir();
-  const cluster = await TestCluster.start(3, name => ['--data-dir', join(directory, name)]);
-  onTestFinished(() => cluster.stop());
+  const cluster = await startCluster(3, ON_DISK);
   const client = cluster.client(0, STRONG_DB);
   const write = async (from: number, to: number): Promise<void> => {
     for (let i = from; i < to; i++) await vi.waitFor(() => client.set(`k${i}`, Buffer.alloc(500_000, i)), DEADLINE_MS);
   };
-  const files = (): string[] => ['n1', 'n2'].flatMap(name => readdirSync(join(directory, name, 'store', 'scratch')));
+  const files = (): string[] =>
+    cluster.nodes.slice(0, 2).flatMap(({ dir }) => readdirSync(join(dir, 'store', 'scratch')));
   await write(0, 4);
   const voter = cluster.nodes[2]!;
   await vi.waitFor(() => cluster.client(2, STRONG_DB).get('k3'), DEADLINE_MS);

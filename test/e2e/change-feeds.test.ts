@@ -17,15 +17,11 @@ import { isLong } from '../support/long.ts';
 import { readFile } from '../support/read-file.ts';
 import { until } from '../support/until.ts';
 import { reshard, untilShards } from './shards-of.ts';
-import { SHORT_TIMEOUT, TestCluster } from './test-cluster.ts';
+import { ON_DISK, PRESET, SHORT_TIMEOUT, startCluster, type TestCluster } from './test-cluster.ts';
 
-async function startCluster(size: number, ...flags: readonly string[]) {
-  const dir = temporaryDir();
-  const common = ['--preset', 'redis', '--backup-dir', dir, ...flags];
-  const cluster = await TestCluster.start(size, name => [...common, '--data-dir', join(dir, name)]);
-  onTestFinished(() => cluster.stop());
-  return { cluster, dir, port: cluster.nodes[0]!.port };
-}
+const FLAGS = [PRESET, ON_DISK];
+
+const backupOf = ({ directory }: TestCluster): string => join(directory, 'n1-backups', 'backup', 'n1');
 
 /** Copies the keys that events name. It never scans, which would hide a lost event. */
 class Mirror {
@@ -57,7 +53,8 @@ class Mirror {
 it.each(isLong ? [1, 3] : [3])(
   'a mirror ends equal to its keyspace, through kills, with up to %i shards',
   async shards => {
-    const { cluster, port } = await startCluster(3, ...SHORT_TIMEOUT);
+    const cluster = await startCluster(3, [FLAGS, SHORT_TIMEOUT]);
+    const { port } = cluster;
     const clients = [0, 1, 2].map(index => cluster.client(index));
     const succeed = (line: string) => until(line, async () => (await run(port, line))[0] === 'OK');
     for (const line of ['COTERIE SETFEED changes MAXLEN 1000000', 'SET flushed v']) await succeed(line);
@@ -85,9 +82,7 @@ it.each(isLong ? [1, 3] : [3])(
     });
     await succeed(`COTERIE RESHARD 0 ${shards}`);
     for (const node of cluster.nodes) {
-      await node.end('SIGKILL');
-      node.start();
-      await cluster.untilWhole();
+      await cluster.restart('SIGKILL', [node]);
       const goal = acknowledged + 200;
       await until('writes go on', () => acknowledged >= goal);
     }
@@ -130,15 +125,13 @@ async function expectEvents(port: number, ...expected: readonly string[]): Promi
 }
 
 it('a restore brings the feed and repeats no event, and keeps the stream of a feed that is running', async () => {
-  const [source, target] = await Promise.all([startCluster(1), startCluster(1)]);
+  const [source, target] = await Promise.all([startCluster(1, FLAGS), startCluster(1, FLAGS)]);
   await reshard(target.port, 2);
   const feeds = (await run(source.port, ...DEFINED)).at(-1);
-  expect(await coterie(['backup', '-p', `${source.port}`, '--all', 'backup'])).toMatchObject({ status: 0 });
+  expect(await source.cli('backup', '--all', 'backup')).toMatchObject({ status: 0 });
   await run(source.port, 'FLUSHALL');
-  for (const { port } of [source, target])
-    expect(await coterie(['restore', '-p', `${port}`, '--from', join(source.dir, 'backup', 'n1')])).toMatchObject({
-      status: 0,
-    });
+  for (const cluster of [source, target])
+    expect(await cluster.cli('restore', '--from', backupOf(source))).toMatchObject({ status: 0 });
   await expectEvents(source.port, 'flush 0-16383', 'write ü:1');
   await expectEvents(target.port, 'rescan', 'rescan');
   expect(await run(target.port, 'SELECT 5', 'COTERIE FEEDS', 'DEL ü:1')).toEqual(['OK', feeds, 1]);
@@ -146,11 +139,10 @@ it('a restore brings the feed and repeats no event, and keeps the stream of a fe
 });
 
 it('a restore leaves a paused feed alone, but completes one that an interrupted restore has paused', async () => {
-  const { dir, port } = await startCluster(1);
+  const cluster = await startCluster(1, FLAGS);
+  const { port } = cluster;
   const restore = async () =>
-    expect(await coterie(['restore', '-p', `${port}`, '--from', join(dir, 'backup', 'n1')])).toMatchObject({
-      status: 0,
-    });
+    expect(await cluster.cli('restore', '--from', backupOf(cluster))).toMatchObject({ status: 0 });
   const listed = async (...lines: readonly string[]) => (await run(port, 'SELECT 5', ...lines, 'COTERIE FEEDS')).at(-1);
   const defined = await listed(...DEFINED);
   await coterie(['backup', '-p', `${port}`, '--all', 'backup']);
@@ -168,9 +160,9 @@ it('a restore leaves a paused feed alone, but completes one that an interrupted 
 });
 
 it('an interrupted restore is finished by --only-missing, and no feed is missed in a database without feeds', async () => {
-  const { dir, port } = await startCluster(1);
-  const restore = (...flags: readonly string[]) =>
-    coterie(['restore', '-p', `${port}`, '--from', join(dir, 'backup', 'n1'), ...flags]);
+  const cluster = await startCluster(1, FLAGS);
+  const { port } = cluster;
+  const restore = (...flags: readonly string[]) => cluster.cli('restore', '--from', backupOf(cluster), ...flags);
   const listed = async (...lines: readonly string[]) => (await run(port, 'SELECT 5', ...lines, 'COTERIE FEEDS')).at(-1);
   const defined = await listed(...DEFINED);
   await coterie(['backup', '-p', `${port}`, '--all', 'backup']);
@@ -185,7 +177,7 @@ it('an interrupted restore is finished by --only-missing, and no feed is missed 
 });
 
 it('a stream gives way to a lower maxmemory although no write can run, and its group gets a rescan', async () => {
-  const { port } = await startCluster(1);
+  const { port } = await startCluster(1, FLAGS);
   const writes = Array.from({ length: 200 }, () => `INCR ü:${'k'.repeat(10_000)}`);
   await run(port, ...DEFINED, 'COTERIE SETFEED änderungen MAXLEN 1000', ...writes, 'CONFIG SET maxmemory 1mb');
   await until('writes are accepted', async () => (await run(port, 'SET k v'))[0] === 'OK');
@@ -200,11 +192,11 @@ it('a stream gives way to a lower maxmemory although no write can run, and its g
 });
 
 it('a restore into a cache that is too small keeps the stream', async () => {
-  const [source, target] = await Promise.all([startCluster(1), startCluster(1)]);
+  const [source, target] = await Promise.all([startCluster(1, FLAGS), startCluster(1, FLAGS)]);
   await run(source.port, ...DEFINED, 'SELECT 6', ...Array.from({ length: 400 }, (_, i) => `SETRANGE k${i} 50000 v`));
   await run(target.port, 'CONFIG SET maxmemory 2mb maxmemory-policy allkeys-random');
-  await coterie(['backup', '-p', `${source.port}`, '--all', 'backup']);
-  await coterie(['restore', '-p', `${target.port}`, '--from', join(source.dir, 'backup', 'n1')]);
+  await source.cli('backup', '--all', 'backup');
+  await target.cli('restore', '--from', backupOf(source));
   await expectEvents(target.port, 'rescan');
 });
 
@@ -220,7 +212,7 @@ it('a feed comes back from dump.rdb, and an import keeps its stream', async () =
 });
 
 it.runIf(hasRedisCli())('the example in the documentation prints what it shows', async () => {
-  const { port } = await startCluster(1);
+  const { port } = await startCluster(1, FLAGS);
   const [, example] = /```console\n(.*?)```/s.exec(readFile('docs/using/change-feeds.md'))!;
   const printed = example!.match(/(?<=^> ).*/gm)!.map(line => {
     return `> ${line}\n${execFileSync('redis-cli', ['-p', `${port}`, '--no-raw', ...line.split(' ')])}`;

@@ -4,26 +4,25 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { createCluster } from 'redis';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { coterie } from '../cli/coterie-process.ts';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
+import { coterie, failure } from '../cli/coterie-process.ts';
 import { run, temporaryDir } from '../cli/server-process.ts';
 import { hasRedis } from '../commands/redis-process.ts';
 import { until } from '../support/until.ts';
 import { untilShards } from './shards-of.ts';
-import { flagsOf, TestCluster } from './test-cluster.ts';
+import { flagsOf, sharedCluster } from './test-cluster.ts';
 
 const KEYS = Array.from({ length: 50 }, (_, i) => `item:${i}:`).sort();
 const keysIn = (file: string): readonly string[] => readFileSync(file, 'latin1').match(/item:\d+:/g) ?? [];
 
-let cluster: TestCluster;
+const names = { 'cluster-announce-hostname': 'localhost', 'cluster-preferred-endpoint-type': 'hostname' };
+const cluster = sharedCluster(3, ({ name: zone }) =>
+  flagsOf({ preset: 'redis', shards: 3, 'cluster-view': 'redis', 'replica-ports': '0,0', zone, ...names }),
+);
 let port: number;
 
 beforeAll(async () => {
-  const names = { 'cluster-announce-hostname': 'localhost', 'cluster-preferred-endpoint-type': 'hostname' };
-  cluster = await TestCluster.start(3, zone =>
-    flagsOf({ preset: 'redis', shards: 3, 'cluster-view': 'redis', 'replica-ports': '0,0', zone, ...names }),
-  );
-  port = cluster.nodes[0]!.port;
+  port = cluster.port;
   for (const node of cluster.nodes) await untilShards(node.port, 3);
   await until(
     'there are six replicas',
@@ -31,7 +30,6 @@ beforeAll(async () => {
   );
   await run(port, 'COTERIE STANDALONE', `MSET ${KEYS.join(' v ')} v`);
 });
-afterAll(() => cluster?.stop());
 
 it('a cluster client reads a large value from masters and replicas, by their host names', async () => {
   const client = await createCluster({
@@ -73,8 +71,5 @@ it.each([
   ['--cluster-view redis --preset redis --cluster-enabled no', 'needs cluster-enabled'],
   ['--cluster-view redis --preset redis --replica-ports 7,7', 'another port of this node'],
 ])('refuses %s', async (flags, text) => {
-  expect(await coterie(['start', '--port', '0', ...flags.split(' ')])).toMatchObject({
-    status: 2,
-    stderr: expect.stringContaining(text),
-  });
+  expect(await coterie(['start', '--port', '0', ...flags.split(' ')])).toMatchObject(failure(text, 2));
 });

@@ -1,13 +1,9 @@
 // @module-tag slow
 
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import { expect, it, onTestFinished } from 'vitest';
-import { coterie } from '../cli/coterie-process.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
+import { expect, it } from 'vitest';
 import { flipIn } from '../tools/backup/backups.ts';
-import { TestCluster } from './test-cluster.ts';
+import { ON_DISK, startCluster } from './test-cluster.ts';
 
 const HOUR_MS = 3_600_000;
 const MANY = 5_000;
@@ -68,10 +64,7 @@ async function write(client: Redis, type: Type, key: string, count: number): Pro
 }
 
 it('collections of every size come back from a backup whole, in order and with their expiries; damaged ones do not', async () => {
-  const directory = temporaryDirectory();
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  const source = await TestCluster.start(1, ['--data-dir', join(directory, 'n1')]);
-  onTestFinished(() => source.stop());
+  const source = await startCluster(1, ON_DISK);
   const client = source.client(0, 3);
   const expiresAtMs = Date.now() + HOUR_MS;
   for (const type of TYPES) {
@@ -87,20 +80,14 @@ it('collections of every size come back from a backup whole, in order and with t
   // The first one is in the log.
   flipIn(path, 'here are many elements 2500', 'last');
 
-  const target = await TestCluster.start(1);
-  onTestFinished(() => target.stop());
+  const target = await startCluster(1);
   const restored = target.client(0, 3);
   // What is overwritten may be of another type, and expire.
   await restored.set('list small', 'x', 'PX', HOUR_MS);
   await restored.rpush('hash large', 'x');
   await restored.pexpire('hash large', HOUR_MS);
   await restored.rpush('damaged', 'still here');
-  const { status, stdout, stderr } = await coterie([
-    'restore',
-    '-p',
-    String(target.nodes[0]!.port),
-    ...['--from', path],
-  ]);
+  const { status, stdout, stderr } = await target.cli('restore', '--from', path);
   const keys = 4 * TYPES.length + 1;
   expect({ status, stdout }).toEqual({
     status: 1,
@@ -127,10 +114,7 @@ async function contentOf(client: Redis, key: string): Promise<string> {
 }
 
 it('streams come back with their consumer groups and pending entries', async () => {
-  const directory = temporaryDirectory();
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  const source = await TestCluster.start(1, ['--data-dir', join(directory, 'n1')]);
-  onTestFinished(() => source.stop());
+  const source = await startCluster(1, ON_DISK);
   const client = source.client(0, 3);
   const add = "for i = 1, ARGV[1] do redis.call('XADD', KEYS[1], i .. '-1', 'number', i, 'text', 'x') end";
   for (const [key, count] of [
@@ -155,10 +139,8 @@ it('streams come back with their consumer groups and pending entries', async () 
   await client.xdel('shortened', '3-1');
   const path = (await client.call('COTERIE', 'BACKUP', 'streams')) as string;
 
-  const target = await TestCluster.start(1);
-  onTestFinished(() => target.stop());
-  const to = ['-p', String(target.nodes[0]!.port)];
-  expect(await coterie(['restore', ...to, '--from', path])).toMatchObject({ status: 0, stderr: '' });
+  const target = await startCluster(1);
+  await target.restore(path);
   const restored = target.client(0, 3);
   for (const key of ['small', 'large', 'trimmed', 'empty', 'shortened'])
     expect((await contentOf(restored, key)) === (await contentOf(client, key)), key).toBe(true);

@@ -1,20 +1,13 @@
 // @module-tag slow
 // @module-tag heavy
 
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { describe, expect, it } from 'vitest';
+import { sharedCluster, untilConverged } from './test-cluster.ts';
 
-let cluster: TestCluster;
-
-beforeAll(async () => {
-  cluster = await TestCluster.start(3);
-});
-afterAll(() => cluster.stop());
+const cluster = sharedCluster(3);
 
 describe.each([0, 1, 2])('in database %i', db => {
-  const untilEqual = (): Promise<unknown> =>
-    until('the replicas are equal', async () => (await cluster.client(0).call('COTERIE', 'CONVERGED', db)) === 0);
+  const untilEqual = () => untilConverged(cluster.client(0), db);
 
   it('RENAME across slots drains a hash without losing an increment', async () => {
     const job = cluster.client(0, db);

@@ -1,8 +1,9 @@
 // @module-tag slow
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { beforeAll, expect, it } from 'vitest';
+import { infoField } from '../support/clients.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { sharedCluster } from './test-cluster.ts';
 
 const DB = 3;
 const APPEND = `
@@ -10,22 +11,20 @@ const APPEND = `
   while ARGV[1] == 'endless' do redis.call('ping') end
   return length`;
 
-let cluster: TestCluster;
+const cluster = sharedCluster(3, ({ name }) => ['--compile-scripts', name === 'n3' ? 'no' : 'yes']);
 let clients: readonly Redis[];
 
 beforeAll(async () => {
-  cluster = await TestCluster.start(3, name => ['--compile-scripts', name === 'n3' ? 'no' : 'yes']);
   clients = [0, 1, 2].map(node => cluster.client(node, DB));
   for (let i = 0; i < 100; i++) await append(i % 3, 'warm-up', 'x');
 });
-afterAll(() => cluster.stop());
 
 function append(node: number, list: string, data: string): Promise<unknown> {
   return clients[node]!.eval(APPEND, 2, list, `${list}:id`, data);
 }
 
 async function counted(node: number, field: 'runs' | 'fallbacks'): Promise<number> {
-  return Number(new RegExp(`^compiled_script_${field}:(\\d+)`, 'm').exec(await clients[node]!.info('coterie'))![1]);
+  return Number(await infoField(clients[node]!, `compiled_script_${field}`));
 }
 
 it('nodes with and without compiled scripts keep equal data, with deep pipelines and large values', async () => {

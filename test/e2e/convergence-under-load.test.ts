@@ -1,9 +1,9 @@
 // @module-tag slow
 import { setTimeout as pause } from 'node:timers/promises';
-import { Redis } from 'ioredis';
+import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { until } from '../support/until.ts';
-import { nodesSeenBy, SHORT_TIMEOUT, SMALL_NODE, TestCluster } from './test-cluster.ts';
+import { nodesSeenBy, SHORT_TIMEOUT, SMALL_NODE, sharedCluster, type TestNode } from './test-cluster.ts';
 
 const WRITERS = 6;
 const KEYS_OF_A_WRITER = 20;
@@ -30,19 +30,9 @@ class Writer {
   #made = 0;
   #stopped = false;
 
-  constructor(id: number, ports: readonly number[], db = DB) {
+  constructor(id: number, db = DB) {
     this.#id = id;
-    this.#clients = ports.map(port => {
-      const client = new Redis(port, '127.0.0.1', {
-        db,
-        maxRetriesPerRequest: 0,
-        commandTimeout: 1_000,
-        enableOfflineQueue: false,
-        retryStrategy: () => 50,
-      });
-      client.on('error', () => {});
-      return client;
-    });
+    this.#clients = cluster.nodes.map(node => node.connect(db, { commandTimeout: 1_000, enableOfflineQueue: false }));
     while (this.#keys.length < KEYS_OF_A_WRITER) this.#addKey();
   }
 
@@ -84,20 +74,17 @@ class Writer {
   }
 }
 
-let cluster: TestCluster;
+const cluster = sharedCluster(3, [SHORT_TIMEOUT, SMALL_NODE]);
 const writers: Writer[] = [];
 /** Writes into keyspace 0, which may lose what only a killed node held, but whose replicas become equal as well. */
 let eventual: Writer;
 
-beforeAll(async () => {
-  cluster = await TestCluster.start(3, [...SHORT_TIMEOUT, ...SMALL_NODE]);
-  const ports = cluster.nodes.map(({ port }) => port);
-  for (let id = 0; id < WRITERS; id++) writers.push(new Writer(id, ports));
-  eventual = new Writer(WRITERS, ports, 0);
+beforeAll(() => {
+  for (let id = 0; id < WRITERS; id++) writers.push(new Writer(id));
+  eventual = new Writer(WRITERS, 0);
 });
-afterAll(async () => {
+afterAll(() => {
   for (const writer of [...writers, eventual]) writer.close();
-  await cluster.stop();
 });
 
 const statusOf = async (name: string, seenBy: Redis) => (await nodesSeenBy(seenBy)).get(name)?.get('status');
@@ -112,11 +99,7 @@ async function load(writes: number): Promise<void> {
 it('one node is stopped and another killed under load in keyspace 1: no acknowledged write is lost, none deleted returns, and replicas become equal', {
   timeout: 600_000,
 }, async () => {
-  const [first, second, third] = cluster.nodes as [
-    TestCluster['nodes'][0],
-    TestCluster['nodes'][0],
-    TestCluster['nodes'][0],
-  ];
+  const [first, second, third] = cluster.nodes as [TestNode, TestNode, TestNode];
   const observer = cluster.client(0, DB);
   const running = [...writers, eventual].map(writer => writer.run());
   await load(500);
@@ -144,7 +127,7 @@ it('one node is stopped and another killed under load in keyspace 1: no acknowle
   await cluster.untilWhole();
   const wrong: string[] = [];
   for (const node of [first, second, third]) {
-    const reader = cluster.client(cluster.nodes.indexOf(node), DB);
+    const reader = cluster.client(node, DB);
     for (const writer of writers) {
       for (const [key, ends] of writer.ends) {
         const value = await reader.get(key);

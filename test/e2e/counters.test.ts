@@ -1,21 +1,15 @@
 // @module-tag heavy
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { SLOW } from '../support/long.ts';
-import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { sharedCluster, untilConverged } from './test-cluster.ts';
 
-let cluster: TestCluster;
-
-beforeAll(async () => {
-  cluster = await TestCluster.start(3);
-});
-afterAll(() => cluster.stop());
+const cluster = sharedCluster(3);
 
 it.each([0, 1, 2])('no counter of database %i loses its TTL to a DEL through another node', async db => {
   const [a, b] = [cluster.client(0, db), cluster.client(1, db)];
   const keys = Array.from({ length: 50 }, (_, i) => `attempts:${i}`);
-  const converged = () => until('the replicas are equal', async () => (await a.call('COTERIE', 'CONVERGED', db)) === 0);
+  const converged = () => untilConverged(a, db);
   const fail = async (key: string): Promise<void> => {
     if ((await b.incr(key)) === 1) await b.expire(key, 900);
   };
@@ -40,14 +34,11 @@ it('counters, fields and HyperLogLogs do not grow with the restarts of a node', 
       client.pfadd(`${key}:p`, element),
     ];
     await Promise.all(clients.flatMap(client => keys.flatMap(key => updatesOf(client, key))));
-    for (const db of dbs)
-      await until('the replicas are equal', async () => (await clients[db]!.call('COTERIE', 'CONVERGED', db)) === 0);
+    for (const db of dbs) await untilConverged(clients[db]!, db);
     for (const client of clients) client.disconnect();
   };
   const restart = async (): Promise<void> => {
-    await cluster.nodes[0]!.end('SIGKILL');
-    cluster.nodes[0]!.start();
-    await cluster.untilWhole();
+    await cluster.restart('SIGKILL', [cluster.nodes[0]!]);
     await update();
   };
   /** Of a node that keeps running. */

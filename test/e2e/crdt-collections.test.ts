@@ -1,16 +1,11 @@
 // @module-tag slow
 
 import { once } from 'node:events';
-import { rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { coterie } from '../cli/coterie-process.ts';
-import { freePorts } from '../support/free-ports.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { until } from '../support/until.ts';
-import { flagsOf, TestCluster } from './test-cluster.ts';
+import { flagsOf, startCluster, TestCluster, untilConverged, withConfig } from './test-cluster.ts';
 
 /** The databases that stay writable on both sides of a partition. */
 const DBS = [0, 2];
@@ -85,30 +80,24 @@ const MERGED = {
 };
 
 describe('two nodes that accepted writes during a partition', () => {
-  let directory: string;
   let relays: readonly Relay[];
-  let cluster: TestCluster;
+  const cluster = new TestCluster();
   /** Both nodes' backups, taken during the partition. */
   const backups: string[] = [];
 
-  const untilEqual = (db: number) => {
-    const client = cluster.client(0);
-    return until('the replicas are equal', async () => (await client.call('COTERIE', 'CONVERGED', db)) === 0);
-  };
+  const untilEqual = (db: number) => untilConverged(cluster.client(0), db);
 
   beforeAll(async () => {
-    directory = temporaryDirectory();
-    relays = (await freePorts(2)).map(port => new Relay(port));
-    for (const relay of relays) await relay.listen();
-    cluster = await TestCluster.start(2, name => {
-      const relay = relays[name === 'n1' ? 0 : 1]!;
-      return flagsOf({
-        'data-dir': join(directory, name),
-        'bus-port': relay.busPort,
-        'announce-bus-port': relay.port,
+    await cluster.create(2, ({ dir, busPort }) =>
+      flagsOf({
+        'data-dir': dir,
+        'announce-bus-port': relays.find(relay => relay.busPort === busPort)!.port,
         join: relays.map(({ port }) => `127.0.0.1:${port}`).join(','),
-      });
-    });
+      }),
+    );
+    relays = cluster.nodes.map(({ busPort }) => new Relay(busPort));
+    for (const relay of relays) await relay.listen();
+    await cluster.start();
     await cluster.client(0, 2).hset('flushed', 'field', 1);
     for (const db of DBS) {
       await cluster.client(0, db).hset('cart', 'plums', 3);
@@ -126,9 +115,8 @@ describe('two nodes that accepted writes during a partition', () => {
   });
 
   afterAll(async () => {
-    await cluster?.stop();
+    await cluster.close();
     for (const relay of relays) relay.close();
-    rmSync(directory, { recursive: true, force: true });
   });
 
   async function writeOnBothSides(left: Redis, right: Redis): Promise<void> {
@@ -178,8 +166,7 @@ describe('two nodes that accepted writes during a partition', () => {
     await survivor.hset('late', 'after', 2);
     expect(await survivor.hgetall('late')).toEqual({ after: '2' });
 
-    cluster.nodes[1]!.start();
-    await cluster.untilWhole();
+    await cluster.start([cluster.nodes[1]!]);
     await untilEqual(0);
     for (const index of [0, 1])
       expect(await cluster.client(index).hgetall('late')).toEqual({ before: '1', after: '2' });
@@ -187,12 +174,9 @@ describe('two nodes that accepted writes during a partition', () => {
 
   /** Restores the backups into a new node, whose databases 0 and 2 have this policy. */
   async function restoreInto(policy: string) {
-    const config = join(directory, `${policy}.yaml`);
     const keyspaces = [0, 1, 2, 3].map(db => ({ db, name: `k${db}`, policy: DBS.includes(db) ? policy : 'eventual' }));
-    writeFileSync(config, JSON.stringify({ keyspaces }));
-    const target = await TestCluster.start(1, ['--config', config]);
-    onTestFinished(() => target.stop());
-    const outcome = await coterie(['restore', '-p', String(target.nodes[0]!.port), '--from', ...backups]);
+    const target = await startCluster(1, withConfig(JSON.stringify({ keyspaces })));
+    const outcome = await target.cli('restore', '--from', ...backups);
     for (const db of DBS) expect(await contentOf(target.client(0, db))).toEqual(MERGED);
     expect(await target.client(0, 2).exists('flushed')).toBe(0);
     return { ...outcome, many: await target.client(0).scard('many') };

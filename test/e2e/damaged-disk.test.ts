@@ -1,14 +1,13 @@
 // @module-tag slow
 
-import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { isLong } from '../support/long.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
-import { nodesSeenBy, SHORT_TIMEOUT, TestCluster, type TestNode } from './test-cluster.ts';
+import { nodesSeenBy, ON_DISK, SHORT_TIMEOUT, startCluster, type TestNode, withConfig } from './test-cluster.ts';
 
 const KEYS = 450;
 const VALUE_BYTES = 50_000;
@@ -59,43 +58,27 @@ async function differing(client: Redis): Promise<readonly string[]> {
   return wrong;
 }
 
-let cluster: TestCluster;
-let directory: string;
+const start = (size: number, config: string) => startCluster(size, [withConfig(config), ON_DISK]);
 
-async function start(size: number, text: string): Promise<void> {
-  directory = temporaryDirectory();
-  const config = join(directory, 'coterie.yaml');
-  writeFileSync(config, text);
-  cluster = await TestCluster.start(size, name => ['--config', config, '--data-dir', join(directory, name)]);
-}
-
-afterEach(async () => {
-  await cluster?.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
-
-function emptyAll(kind: RegExp): void {
-  const store = join(directory, 'n1', 'store');
+function emptyAll({ dir }: TestNode, kind: RegExp): void {
+  const store = join(dir, 'store');
   for (const name of readdirSync(store)) if (kind.test(name)) truncateSync(join(store, name));
 }
 
 describe('a data directory with a flipped bit', () => {
   it('never serves corrupt data or crashes the node: the damage is detected, dropped and repaired from other replicas', async () => {
-    await start(3, CONFIG);
+    const cluster = await start(3, CONFIG);
     const writer = cluster.client(1, DB);
     for (let i = 0; i < KEYS; i++) await writer.set(`key ${i}`, textOf(i));
     for (let i = 0; i < KEYS; i += 10) await writer.del(`key ${i}`);
     const n1 = cluster.nodes[0]!;
     const random = new SeededRandom(1);
     // A restart makes a table of the WAL.
-    await n1.end('SIGKILL');
-    n1.start();
-    await cluster.untilWhole();
+    await cluster.restart('SIGKILL', [n1]);
     for (const [kind, pattern] of FLIPPED) {
       await n1.end('SIGKILL');
-      flipIn(join(directory, 'n1', 'store'), pattern, random);
-      n1.start();
-      await cluster.untilWhole();
+      flipIn(join(n1.dir, 'store'), pattern, random);
+      await cluster.start([n1]);
       const client = cluster.client(0, DB);
       await client.call('COTERIE', 'CONSISTENCY', 'READ', 'one');
       expect(await differing(client), kind).toEqual([]);
@@ -105,7 +88,7 @@ describe('a data directory with a flipped bit', () => {
 });
 
 it('A single node whose files are damaged while it runs keeps serving, and then restarts with all keys', async () => {
-  await start(1, ALL_KINDS);
+  const cluster = await start(1, ALL_KINDS);
   const n1 = cluster.nodes[0]!;
   const clients = [0, 1, 2, 3].map(db => cluster.client(0, db));
   const fields = Object.fromEntries(Array.from({ length: 500 }, (_, i) => [`field ${i}`, `value ${i}`]));
@@ -118,33 +101,29 @@ it('A single node whose files are damaged while it runs keeps serving, and then 
   for (const [round, kind] of [KINDS['the WAL'], KINDS['a table']].entries()) {
     for (const client of clients) await client.pipeline().del('deleted').set('round', round).exec();
     const expected = clients.map(() => [[null, String(round)], fields]);
-    emptyAll(kind);
+    emptyAll(n1, kind);
     await expect(backUp(`damaged-${round}`)).rejects.toThrow('damaged');
     expect(await read()).toEqual(expected);
     await until('the store is repaired', () => n1.output.includes('repaired the data directory'));
     expect(n1.output.match(/the data directory is damaged/g)).toHaveLength(1);
     await backUp(`repaired-${round}`);
-    await n1.end('SIGKILL');
-    n1.start();
-    await cluster.untilWhole();
+    await cluster.restart('SIGKILL', [n1]);
     expect(await read()).toEqual(expected);
   }
 });
 
 it('A single node finishes the repair of its store before it stops', async () => {
-  await start(1, ALL_KINDS);
+  const cluster = await start(1, ALL_KINDS);
   const [n1, client] = [cluster.nodes[0]!, cluster.client(0, 3)];
   for (let i = 0; i < KEYS; i++) await client.set(`key ${i}`, textOf(i));
-  emptyAll(KINDS['the WAL']);
+  emptyAll(n1, KINDS['the WAL']);
   await expect(client.call('COTERIE', 'BACKUP', 'damaged')).rejects.toThrow('damaged');
-  await n1.end('SIGTERM');
-  n1.start();
-  await cluster.untilWhole();
+  await cluster.restart('SIGTERM', [n1]);
   expect(await cluster.client(0, 3).dbsize()).toBe(KEYS);
 });
 
 it('A replica with a gap in its WAL neither serves nor votes, and is repaired from the others', async () => {
-  await start(3, ALL_KINDS);
+  const cluster = await start(3, ALL_KINDS);
   const [n1, n2, n3] = cluster.nodes as [TestNode, TestNode, TestNode];
   const [quorum, strong] = [cluster.client(0, 1), cluster.client(0, 3)];
   for (const client of [quorum, strong]) await client.set('key', 'old');
@@ -154,7 +133,7 @@ it('A replica with a gap in its WAL neither serves nor votes, and is repaired fr
   for (const client of [quorum, strong])
     await until('a majority writes', async () => (await client.set('key', 'new').catch(() => {})) === 'OK');
   await Promise.all([n1.end('SIGKILL'), n3.end('SIGKILL')]);
-  emptyAll(KINDS['the WAL']);
+  emptyAll(n1, KINDS['the WAL']);
   for (const node of [n1, n2]) node.start(SHORT_TIMEOUT);
   await until('n1 has given up its store', () => n1.output.includes('moved it aside'));
   const readers = [0, 1].flatMap(index => [1, 3].map(db => cluster.client(index, db)));
@@ -162,8 +141,7 @@ it('A replica with a gap in its WAL neither serves nor votes, and is repaired fr
   await until('n2 is linked to n1', async () => (await nodesSeenBy(readers[2]!)).get('n1')?.get('linked') === 'yes');
   const readAll = () => Promise.all(readers.map(client => client.get('key').catch((error: Error) => error.message)));
   expect(await readAll()).toEqual(readers.map(() => expect.stringMatching(/^UNAVAILABLE/)));
-  n3.start();
-  await cluster.untilWhole();
+  await cluster.start([n3]);
   await until('n1 votes again', async () => String(await strong.call('COTERIE', 'GROUPS')).includes('n1,voter,yes'));
   let replies: unknown[] = [];
   await until('all reads succeed', async () => {

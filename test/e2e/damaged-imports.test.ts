@@ -2,14 +2,15 @@ import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as fc from 'fast-check';
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { RdbFileOutput } from '../../src/protocol/rdb/file-output.ts';
 import { ENCODING, ListOutput } from '../../src/protocol/rdb/value-output.ts';
 import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
-import { coterie } from '../cli/coterie-process.ts';
+import type { coterie } from '../cli/coterie-process.ts';
+import { failure } from '../cli/coterie-process.ts';
 import { temporaryDir } from '../cli/server-process.ts';
 import { SLOW, seedCount } from '../support/long.ts';
-import { TestCluster } from './test-cluster.ts';
+import { sharedCluster } from './test-cluster.ts';
 
 const KEYS_PER_SECTION = 12;
 
@@ -68,13 +69,11 @@ const DAMAGES: readonly { name: string; isExact: boolean; apply(bytes: Buffer, a
   { name: 'is garbled', isExact: false, apply: (bytes, at) => bytes.fill(0xa7, at, Math.min(bytes.length, at + 3)) },
 ];
 
-let cluster: TestCluster;
+const cluster = sharedCluster(1);
 let client: Redis;
-beforeAll(async () => {
-  cluster = await TestCluster.start(1);
+beforeAll(() => {
   client = cluster.client(0, 3);
 });
-afterAll(() => cluster.stop());
 
 /** Writes the files, of which one is damaged. @returns the path to import. */
 function write(files: Record<string, Item[]>, damaged: string, damage: (bytes: Buffer) => Buffer): string {
@@ -91,7 +90,7 @@ function write(files: Record<string, Item[]>, damaged: string, damage: (bytes: B
 
 async function importing(path: string): ReturnType<typeof coterie> {
   await client.flushdb();
-  return coterie(['import', '-p', String(cluster.nodes[0]!.port), path]);
+  return cluster.cli('import', path);
 }
 
 describe.each(Object.entries(FORMATS))('The import of %s', (_, files) => {
@@ -125,14 +124,14 @@ it.each([
 ])('An append-only file is imported up to %s, with status 1', async (_, damage, sentence) => {
   const files = { 'a.aof': [...commands(0), { bytes: Buffer.from(damage) }, ...commands(100)] };
   const result = await importing(write(files, 'a.aof', bytes => bytes));
-  expect(result).toMatchObject({ status: 1, stderr: expect.stringContaining(sentence) });
+  expect(result).toMatchObject(failure(sentence));
   expect(await client.dbsize()).toBe(KEYS_PER_SECTION);
 });
 
 it('An append-only file that ends in zeros inside a value is imported up to them, with status 1', async () => {
   const cut = Buffer.from(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$9000\r\nabc${'\0'.repeat(512)}`);
   const result = await importing(write({ 'a.aof': [...commands(0), { bytes: cut }] }, 'a.aof', bytes => bytes));
-  expect(result).toMatchObject({ status: 1, stderr: expect.stringContaining('cannot be read from byte') });
+  expect(result).toMatchObject(failure('cannot be read from byte'));
   expect(await client.dbsize()).toBe(KEYS_PER_SECTION);
 });
 
@@ -143,6 +142,6 @@ it.each([
 ])('A manifest is imported up to %s, with status 1', async (_, damage, sentence) => {
   const dir = write(FORMATS['a multi-part append-only file']!, '', bytes => bytes);
   appendFileSync(join(dir, 'a.aof.manifest'), damage);
-  expect(await importing(dir)).toMatchObject({ status: 1, stderr: expect.stringContaining(sentence) });
+  expect(await importing(dir)).toMatchObject(failure(sentence));
   expect(await client.dbsize()).toBe(3 * KEYS_PER_SECTION);
 });

@@ -1,18 +1,14 @@
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { randomBelow } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { Connection } from '../black-box/connection.ts';
 import type { Args } from '../black-box/resp.ts';
 import { Watchdog } from '../black-box/watchdog.ts';
-import { coterie } from '../cli/coterie-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
 import { SLOW } from '../support/long.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { ON_DISK, PRESET, sharedCluster, startCluster } from './test-cluster.ts';
 
 const DATABASES = ['0', '1', '7', '15'];
 const KEYS = ['a', 'b', 'c'];
@@ -60,10 +56,10 @@ const READ_ALL: readonly Args[] = DATABASES.flatMap(db => [
 ]);
 
 describe('A strong keyspace with sixteen databases', () => {
-  const directory = temporaryDirectory();
   const watchdog = new Watchdog(DEADLINE_MS);
   const connections: Connection[] = [];
-  let cluster: TestCluster;
+  // One of the four has no voter.
+  const cluster = sharedCluster(4, [PRESET, ON_DISK]);
   let client: Redis;
 
   function connect(address: number | string): Connection {
@@ -76,16 +72,12 @@ describe('A strong keyspace with sixteen databases', () => {
   const run = async (on: Connection, ...lines: readonly string[]): Promise<string> =>
     (await on.pipeline(lines.map(line => line.split(' ')))).join('').replaceAll('\r\n', ' ').trim();
 
-  beforeAll(async () => {
-    // One of the four has no voter.
-    cluster = await TestCluster.start(4, name => ['--preset', 'redis', '--data-dir', join(directory, name)]);
+  beforeAll(() => {
     client = cluster.client(0);
   });
   beforeEach(() => client.flushall());
-  afterAll(async () => {
+  afterAll(() => {
     for (const connection of connections) connection.close();
-    await cluster?.stop();
-    rmSync(directory, { recursive: true, force: true });
   });
 
   it('runs the commands of a node inside a transaction, and counts receivers on other nodes', async () => {
@@ -109,19 +101,16 @@ describe('A strong keyspace with sixteen databases', () => {
     SLOW,
     async () => {
       const redis = await RedisProcess.start();
-      try {
-        for (const node of cluster.nodes.keys()) {
-          const [ours, theirs] = [connectTo(node), connect(redis.socketPath)];
-          const commands = [...randomCommands(node + 1, 60), ...READ_ALL];
-          const expected = await theirs.pipeline(commands);
-          const pipelined = node === 0 ? [] : await ours.pipeline(commands);
-          for (const [i, command] of commands.entries()) {
-            const reply = pipelined[i] ?? (await ours.call(...command));
-            expect(reply, `${i}: ${command.slice(0, 6).join(' ').slice(0, 80)}`).toBe(expected[i]);
-          }
+      onTestFinished(() => redis.stop());
+      for (const node of cluster.nodes.keys()) {
+        const [ours, theirs] = [connectTo(node), connect(redis.socketPath)];
+        const commands = [...randomCommands(node + 1, 60), ...READ_ALL];
+        const expected = await theirs.pipeline(commands);
+        const pipelined = node === 0 ? [] : await ours.pipeline(commands);
+        for (const [i, command] of commands.entries()) {
+          const reply = pipelined[i] ?? (await ours.call(...command));
+          expect(reply, `${i}: ${command.slice(0, 6).join(' ').slice(0, 80)}`).toBe(expected[i]);
         }
-      } finally {
-        await redis.stop();
       }
     },
   );
@@ -235,21 +224,13 @@ describe('A strong keyspace with sixteen databases', () => {
     await writer.pipeline(randomCommands(5, 200).filter(([name]) => !name!.startsWith('FLUSH')));
     await run(writer, 'SWAPDB 0 15', 'SWAPDB 1 15');
     const expected = await writer.pipeline(READ_ALL);
-    for (const node of cluster.nodes) await node.end('SIGKILL');
-    for (const node of cluster.nodes) node.start();
-    await cluster.untilWhole();
+    await cluster.restart('SIGKILL');
     for (const node of cluster.nodes.keys()) expect(await connectTo(node).pipeline(READ_ALL)).toEqual(expected);
 
-    const backups = await Promise.all(cluster.nodes.map((_, i) => cluster.client(i).call('COTERIE', 'BACKUP', 'one')));
-    const target = await TestCluster.start(1, ['--preset', 'redis']);
-    try {
-      const { port } = target.nodes[0]!;
-      const { status, stderr } = await coterie(['restore', '-p', `${port}`, '--from', ...(backups as string[])]);
-      expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
-      expect(await connect(port).pipeline(READ_ALL)).toEqual(expected);
-      expect((await target.client(0).info('keyspace')).match(/^db\d+/gm)).toEqual(DATABASES.map(db => `db${db}`));
-    } finally {
-      await target.stop();
-    }
+    const backups = await Promise.all(cluster.nodes.map(node => cluster.backUp('one', node)));
+    const target = await startCluster(1, PRESET);
+    await target.restore(...backups);
+    expect(await connect(target.port).pipeline(READ_ALL)).toEqual(expected);
+    expect((await target.client(0).info('keyspace')).match(/^db\d+/gm)).toEqual(DATABASES.map(db => `db${db}`));
   });
 });

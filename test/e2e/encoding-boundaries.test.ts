@@ -2,17 +2,16 @@
 // @module-tag heavy
 
 import { createHash } from 'node:crypto';
-import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { Redis } from 'ioredis';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import type { Redis } from 'ioredis';
+import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { configuredServer } from '../cli/configured-servers.ts';
-import { coterie } from '../cli/coterie-process.ts';
 import { hasRedis8, REDIS_8 } from '../commands/redis-8.ts';
-import { hasRedis72, REDIS_SERVER, RedisProcess } from '../commands/redis-process.ts';
+import { hasRedis72, REDIS_SERVER } from '../commands/redis-process.ts';
 import { hasValkey, VALKEY } from '../commands/valkey.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
-import { TestCluster } from './test-cluster.ts';
+import { startRedis } from '../migration/redis-server.ts';
+import { clientOf } from '../support/clients.ts';
+import { PRESET, sharedCluster } from './test-cluster.ts';
 
 const around = (value: number): number[] => [value - 1, value, value + 1];
 
@@ -75,31 +74,15 @@ async function copy(from: Redis, to: Redis, keys: readonly string[]): Promise<vo
 /** So that the server keeps long elements of all types in listpacks. */
 const PACKING = ['hash', 'set', 'zset'].flatMap(type => [`--${type}-max-listpack-value`, '4000000']);
 
-let directory: string;
-let cluster: TestCluster;
+const cluster = sharedCluster(1, PRESET);
 let client: Redis;
-const cli = (command: string, ...args: readonly string[]) =>
-  coterie([command, '-p', `${cluster.nodes[0]!.port}`, ...args]);
-
-beforeAll(async () => {
-  directory = temporaryDirectory();
-  cluster = await TestCluster.start(1, ['--preset', 'redis']);
+beforeAll(() => {
   client = cluster.client(0);
-});
-afterAll(async () => {
-  await cluster?.stop();
-  rmSync(directory, { recursive: true, force: true });
 });
 beforeEach(() => client.flushall());
 
 async function start(program: string, ...options: readonly string[]): Promise<Redis> {
-  const server = await RedisProcess.startProgram(program, '--dir', directory, ...options);
-  const redis = new Redis(server.socketPath, { maxRetriesPerRequest: 0 });
-  onTestFinished(() => {
-    redis.disconnect();
-    return server.stop();
-  });
-  return redis;
+  return (await startRedis(['--dir', cluster.directory, ...options], program)).client;
 }
 
 for (const { name, program, isPresent, isPadded } of [
@@ -118,17 +101,15 @@ for (const { name, program, isPresent, isPadded } of [
       await copy(redis, client, KEYS);
       expect(await digests(client, KEYS)).toEqual(expected);
       await client.flushall();
-      expect(await cli('import', join(loader.dir, 'dump.rdb'))).toMatchObject({ status: 0 });
+      expect(await cluster.cli('import', join(loader.dir, 'dump.rdb'))).toMatchObject({ status: 0 });
       expect(await digests(client, KEYS)).toEqual(expected);
       await loader.ready();
-      const loaded = new Redis(loader.port);
-      onTestFinished(() => loaded.disconnect());
-      expect(await digests(loaded, KEYS)).toEqual(expected);
+      expect(await digests(clientOf(loader.port), KEYS)).toEqual(expected);
     });
 
     it('are written so that it reads them, except the streams that a warning names', async () => {
       await fill(client);
-      const { stderr } = await cli('export', join(directory, 'exported.rdb'));
+      const { stderr } = await cluster.cli('export', join(cluster.directory, 'exported.rdb'));
       expect(stderr.match(/(?<=would abort when they read the key ")[^"]+/g)?.sort()).toEqual(DISPUTED_STREAMS);
       const readable = KEYS.filter(key => isPadded || !DISPUTED_STREAMS.includes(key));
       const expected = await digests(client, readable);
@@ -147,7 +128,7 @@ for (const { name, program, isPresent, isPadded } of [
 it.runIf(hasRedis8())('a stream that needs Redis 8.8 anyway is written in its form, without a warning', async () => {
   await client.call('XADD', 'stream:idmp', 'IDMP', 'producer', '1', '*', 'f', 'x'.repeat(DISPUTED[0]!));
   const expected = await digests(client, ['stream:idmp']);
-  expect(await cli('export', join(directory, 'idmp.rdb'))).toMatchObject({ status: 0, stderr: '' });
+  expect(await cluster.cli('export', join(cluster.directory, 'idmp.rdb'))).toMatchObject({ status: 0, stderr: '' });
   const redis = await start(REDIS_8, '--dbfilename', 'idmp.rdb');
   expect(await digests(redis, ['stream:idmp'])).toEqual(expected);
   await copy(client, redis, ['stream:idmp']);

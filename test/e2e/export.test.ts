@@ -8,35 +8,29 @@ import { promisify } from 'node:util';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { requestRdb } from '../../src/tools/rdb/replica-stream.ts';
-import { coterie } from '../cli/coterie-process.ts';
+import { coterie, failure } from '../cli/coterie-process.ts';
 import { run, temporaryDir } from '../cli/server-process.ts';
 import { hasRedis, REDIS_CLI } from '../commands/redis-process.ts';
-import { RedisServer } from '../migration/redis-server.ts';
+import { RedisServer, startRedis } from '../migration/redis-server.ts';
 import { fill } from '../migration/workload.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { sharedCluster } from './test-cluster.ts';
 
 describe.runIf(hasRedis())('An export', () => {
-  let cluster: TestCluster;
+  const cluster = sharedCluster(1);
   let strong: Redis;
   let port: number;
   /** Gets the same writes as the cluster. */
   let twin: RedisServer;
 
   beforeAll(async () => {
-    [cluster, twin] = await Promise.all([TestCluster.start(1), RedisServer.start()]);
+    twin = await RedisServer.start();
     strong = cluster.client(0, 3);
-    port = cluster.nodes[0]!.port;
+    port = cluster.port;
   });
-  afterAll(() => Promise.all([cluster?.stop(), twin?.stop()]));
+  afterAll(() => twin?.stop());
   beforeEach(() => Promise.all([strong.flushall(), twin.client.flushall()]));
-
-  async function started(...options: readonly string[]): Promise<RedisServer> {
-    const redis = await RedisServer.start(options);
-    onTestFinished(() => redis.stop());
-    return redis;
-  }
 
   const exporting = (...args: readonly string[]) => coterie(['export', '-p', `${port}`, ...args]);
 
@@ -60,7 +54,7 @@ describe.runIf(hasRedis())('An export', () => {
     const [byCli, byExport] = [temporaryDir(), temporaryDir()];
     await promisify(execFile)(REDIS_CLI, ['-p', `${port}`, '--rdb', join(byCli, 'dump.rdb')]);
     expect(await exporting(join(byExport, 'dump.rdb'))).toMatchObject({ status: 0, stderr: '' });
-    const copies = [await started('--dir', byCli), await started('--dir', byExport), await started()];
+    const copies = [await startRedis(['--dir', byCli]), await startRedis(['--dir', byExport]), await startRedis()];
     expect(await exporting(copies[2]!.url)).toMatchObject({ status: 0, stderr: '' });
     const details = async (redis: RedisServer) => [
       await redis.digest(),
@@ -122,7 +116,7 @@ describe.runIf(hasRedis())('An export', () => {
     for await (const chunk of file.chunks) chunks.push(chunk);
     const directory = temporaryDir();
     writeFileSync(join(directory, 'dump.rdb'), Buffer.concat(chunks));
-    expect(await (await started('--dir', directory)).digest()).toBe(await twin.digest());
+    expect(await (await startRedis(['--dir', directory])).digest()).toBe(await twin.digest());
     socket.destroy();
   });
 
@@ -135,10 +129,7 @@ describe.runIf(hasRedis())('An export', () => {
     const [, ttls] = await run(port, 'SELECT 4', 'HTTL h FIELDS 2 a b');
     expect(ttls).toEqual([expect.closeTo(3_600, -3), -1]);
 
-    expect(await exporting(`${twin.url}/0`)).toMatchObject({
-      status: 1,
-      stderr: expect.stringContaining('--no-field-expiry'),
-    });
+    expect(await exporting(`${twin.url}/0`)).toMatchObject(failure('--no-field-expiry'));
     expect(await twin.client.dbsize()).toBe(0);
     expect(await exporting('--no-field-expiry', `${twin.url}/0`)).toMatchObject({ status: 0 });
     expect(await twin.client.hgetall('h')).toEqual({ a: '1', b: '2' });
@@ -146,7 +137,7 @@ describe.runIf(hasRedis())('An export', () => {
 
   it('fails if Redis evicts keys meanwhile', SLOW, async () => {
     await strong.eval("for i = 1, 400 do redis.call('SET', i, string.rep('x', 20000)) end", 0);
-    const cache = await started('--maxmemory', '6mb', '--maxmemory-policy', 'allkeys-lru');
+    const cache = await startRedis(['--maxmemory', '6mb', '--maxmemory-policy', 'allkeys-lru']);
     const { status, stderr } = await exporting(`${cache.url}/0`);
     expect([status, stderr]).toEqual([1, expect.stringMatching(/has evicted \d+ keys meanwhile/)]);
   });
@@ -159,10 +150,7 @@ describe.runIf(hasRedis())('An export', () => {
       [['--map', '16=0'], 'there is no database 16'],
       [['--user', 'reader', '-a', 'secret'], 'NOPERM'],
     ] as const)
-      expect(await exporting(...args, join(directory, 'dump.rdb'))).toMatchObject({
-        status: 1,
-        stderr: expect.stringContaining(reason),
-      });
+      expect(await exporting(...args, join(directory, 'dump.rdb'))).toMatchObject(failure(reason));
     expect(readdirSync(directory)).toEqual([]);
     expect((await exporting(join(directory, 'absent', 'dump.rdb'))).stderr).toMatch(/^coterie: cannot write .*ENOENT/);
     expect(await run(port, 'SYNC')).toEqual([expect.stringContaining('-ERR this server has no replication stream')]);

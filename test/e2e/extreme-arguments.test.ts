@@ -3,14 +3,13 @@
 
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
 import { type Call, COMMANDS, callOf, ENDLESS, ExtremeCalls, SET_UP } from '../commands/extreme-calls.ts';
 import { seedRange } from '../sim/seed-range.ts';
 import { isLong, LONG_ONLY } from '../support/long.ts';
-import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { startCluster, type TestCluster, untilConverged } from './test-cluster.ts';
 
 const STRONG_DB = 3;
 
@@ -24,12 +23,6 @@ const LAST = 'the last reply';
 
 /** Commands that may block for good, or stop other clients. */
 const MAY_WAIT = /^(?:wait|waitaof|debug\|sleep)$/;
-
-async function startCluster(...flags: readonly string[]): Promise<TestCluster> {
-  const cluster = await TestCluster.start(3, flags);
-  onTestFinished(() => cluster.stop());
-  return cluster;
-}
 
 /** Pipelines the calls on a new connection, and waits for all replies. */
 async function send(port: number, calls: readonly Call[]): Promise<void> {
@@ -50,13 +43,11 @@ async function expectHealthy(cluster: TestCluster): Promise<void> {
     expect(await cluster.client(i).info('coterie')).toMatch(/^internal_errors:0\r$/m);
     expect(node.output).not.toMatch(/has failed|differs from the leader/);
   }
-  const client = cluster.client(0);
-  for (const db of [0, 1, 2])
-    await until(`database ${db} converges`, async () => (await client.call('COTERIE', 'CONVERGED', db)) === 0);
+  await untilConverged(cluster.client(0), 0, 1, 2);
 }
 
 it.each(seedRange(5, 1))('Real nodes reply to every command with extreme arguments: seed %i', async seed => {
-  const cluster = await startCluster('--maxmemory', '200mb');
+  const cluster = await startCluster(3, ['--maxmemory', '200mb']);
   const calls = new ExtremeCalls(new SeededRandom(seed), HUGE_BYTES);
   for (const [i, command] of COMMANDS.entries()) {
     if (MAY_WAIT.test(command.fullName)) continue;
@@ -77,7 +68,7 @@ it.each(seedRange(5, 1))('Real nodes reply to every command with extreme argumen
 });
 
 it('A score of 512 MiB gets an error', LONG_ONLY, async () => {
-  const cluster = await startCluster();
+  const cluster = await startCluster(3);
   const digits = Buffer.alloc(512 << 20, '1');
   for (const db of [0, STRONG_DB])
     await expect(cluster.client(0, db).call('ZADD', 'z', digits, 'm')).rejects.toThrow(

@@ -1,6 +1,6 @@
 // @module-tag heavy
 import { expect, it } from 'vitest';
-import { ConfiguredServer, joinLine } from '../cli/configured-servers.ts';
+import { ConfiguredServer, configuredServer, joinLine } from '../cli/configured-servers.ts';
 import { run } from '../cli/server-process.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
@@ -48,13 +48,11 @@ it('of two nodes that restart, one with a fast clock expires nothing', SLOW, asy
 });
 
 it('after a suspend, a Unix time has passed and a TTL has not', SLOW, async () => {
-  const [port] = await freePorts(1);
-  const server = new ConfiguredServer(port!);
+  const server = await configuredServer();
   const laterSeconds = inHours(3);
   await server.start().ready();
   await replies(server, `SET soon v EXAT ${inHours(1)}`, `SET later v EXAT ${laterSeconds}`, 'SET lock v EX 3600');
-  await server.stop();
-  await server.start({ env: STEPPING }).ready();
+  await server.restart({ env: STEPPING });
   expect(await replies(server, 'SET k v', 'EXISTS soon')).toEqual(['OK', 1]);
   server.signal('SIGUSR2');
   await until('the key expires', async () => (await replies(server, 'EXISTS soon'))[0] === 0);
@@ -62,14 +60,11 @@ it('after a suspend, a Unix time has passed and a TTL has not', SLOW, async () =
 });
 
 it('the most distant deadline survives a restart after the clock was set back', SLOW, async () => {
-  const [port] = await freePorts(1);
-  const server = new ConfiguredServer(port!);
+  const server = await configuredServer();
   await server.start({ env: AHEAD }).ready();
   await replies(server, 'SET k v');
-  await server.stop();
-  await server.start().ready();
+  await server.restart();
   expect(await replies(server, `SET far v PXAT ${Number.MAX_SAFE_INTEGER}`)).toEqual(['OK']);
-  await server.stop();
-  await server.start().ready();
+  await server.restart();
   expect(await replies(server, 'EXISTS k far')).toEqual([2]);
 });

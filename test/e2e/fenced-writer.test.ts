@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { sharedFence } from '../../src/tools/fenced-writer.ts';
 import { CheckpointStore } from '../../src/tools/follow/checkpoint-store.ts';
 import { ClusterConnection } from '../../src/tools/follow/cluster-connection.ts';
@@ -8,21 +8,17 @@ import { collectionPart } from '../../src/tools/value-parts.ts';
 import { ValueRestorer } from '../../src/tools/value-restorer.ts';
 import { SLOW } from '../support/long.ts';
 import { deliverLate, proxyTo } from './request-proxy.ts';
-import { TestCluster } from './test-cluster.ts';
+import { PRESET, sharedCluster } from './test-cluster.ts';
 
 const TIMEOUT_MS = 60_000;
 const CHECKPOINT = { format: 1, source: 's', phase: 'snapshot', hasExpiries: false } as const;
 const UNIQUE_KEYS = /coterie-restore:[\w-]{36}/g;
 const LIST = { type: 'list', parts: [collectionPart('list', [['a']]), collectionPart('list', [['b']])] } as const;
 
-let cluster: TestCluster;
-beforeAll(async () => {
-  cluster = await TestCluster.start(1, ['--preset', 'redis']);
-});
-afterAll(() => cluster?.stop());
+const cluster = sharedCluster(1, PRESET);
 
 function connect(): RespConnection {
-  const connection = new RespConnection({ host: '127.0.0.1', port: cluster.nodes[0]!.port });
+  const connection = new RespConnection({ host: '127.0.0.1', port: cluster.port });
   onTestFinished(() => connection.close());
   return connection;
 }
@@ -129,7 +125,7 @@ describe('a client that keeps writing keys with a TTL in the slots of the fence'
     const client = cluster.client(0, 0);
     const hot = new Set([sharedFence(0)]);
     let batches = 0;
-    const port = await proxyTo(cluster.nodes[0]!.port, 'coterie-restore:', async (requests, node, importer) => {
+    const port = await proxyTo(cluster.port, 'coterie-restore:', async (requests, node, importer) => {
       if (hot.size === 1) for (const key of String(requests).match(UNIQUE_KEYS) ?? []) hot.add(key);
       if (requests.includes('MULTI')) for (const key of hot) await client.set(`{${key}}`, '', 'EX', 1_000);
       if (requests.includes('MULTI') && ++batches > 20) importer.destroy();
@@ -182,7 +178,7 @@ describe('a batch that a stalled node holds has no effect after a later run in i
   async function expectFenced(earlier: Run, later: Run): Promise<void> {
     const client = cluster.client(0, 7);
     await client.flushall();
-    const { port } = cluster.nodes[0]!;
+    const { port } = cluster;
     const held = Promise.withResolvers<() => Promise<void>>();
     const proxy = await proxyTo(port, 'restored', (batch, node) => held.resolve(() => deliverLate(batch, node)));
     earlier(proxy).catch(() => {});

@@ -1,15 +1,13 @@
 // @module-tag heavy
 import { rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { Redis } from 'ioredis';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { coterie } from '../cli/coterie-process.ts';
+import { join, resolve } from 'node:path';
+import type { Redis } from 'ioredis';
+import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { hasRedis8, REDIS_8 } from '../commands/redis-8.ts';
-import { RedisProcess } from '../commands/redis-process.ts';
+import { startRedis } from '../migration/redis-server.ts';
 import { SLOW } from '../support/long.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { ON_DISK, sharedCluster } from './test-cluster.ts';
 
 const AT_MS = 2_000_000_000_000;
 /** The large hash needs several transactions to be restored. */
@@ -40,23 +38,18 @@ function contentsOf(client: Redis): Promise<unknown> {
 }
 
 describe.each([3, 0])('Hash fields that expire, in database %i,', db => {
-  let directory: string;
-  let cluster: TestCluster;
+  const cluster = sharedCluster(1, ON_DISK);
   let client: Redis;
-  const run = (command: string, ...args: readonly string[]) =>
-    coterie([command, '-p', `${cluster.nodes[0]!.port}`, ...args]);
 
-  beforeAll(async () => {
-    directory = temporaryDirectory();
-    cluster = await TestCluster.start(1, ['--data-dir', join(directory, 'n1')]);
+  beforeAll(() => {
     client = cluster.client(0, db);
-  });
-  afterAll(async () => {
-    await cluster?.stop();
-    rmSync(directory, { recursive: true, force: true });
   });
   beforeEach(() => client.flushall());
 
+  const expectImport = async (name: string, fromDb = 0) =>
+    expect(await cluster.cli('import', '--map', `${fromDb}=${db}`, resolve(cluster.directory, name))).toMatchObject({
+      status: 0,
+    });
   it('take their key with them, without being accessed', SLOW, async () => {
     expect(await client.call('HSETEX', 'h', 'PX', 20, 'FIELDS', 1, 'a', 'x'.repeat(1 << 20))).toBe(1);
     await until('the key is gone', async () => (await client.dbsize()) === 0);
@@ -77,8 +70,8 @@ describe.each([3, 0])('Hash fields that expire, in database %i,', db => {
       Buffer.from(payload, 'hex').subarray(1, -10),
       Buffer.of(255, 0, 0, 0, 0, 0, 0, 0, 0),
     ]);
-    writeFileSync(join(directory, 'valkey.rdb'), file);
-    expect(await run('import', '--map', `0=${db}`, join(directory, 'valkey.rdb'))).toMatchObject({ status: 0 });
+    writeFileSync(join(cluster.directory, 'valkey.rdb'), file);
+    await expectImport('valkey.rdb');
     expect(await client.call('HPEXPIRETIME', 'h', 'FIELDS', 2, 'a', 'b')).toEqual([AT_MS, -1]);
   });
 
@@ -90,7 +83,7 @@ describe.each([3, 0])('Hash fields that expire, in database %i,', db => {
     const path = (await client.call('COTERIE', 'BACKUP', 'fields')) as string;
     await until('the fields have expired', async () => (await client.exists('brief')) === 0);
     await client.flushall();
-    expect(await run('restore', '--from', path)).toMatchObject({ status: 0, stderr: '' });
+    await cluster.restore(path);
     expect(await contentsOf(client)).toEqual(before);
     expect(await client.dbsize()).toBe(2);
   });
@@ -99,47 +92,43 @@ describe.each([3, 0])('Hash fields that expire, in database %i,', db => {
     await fill(client);
     await client.call('HSETEX', 'large', 'PXAT', AT_MS, 'FIELDS', 1, 'f101', 'x'.repeat(200_000));
     const before = await contentsOf(client);
-    const [whole, plain] = [join(directory, 'whole.rdb'), join(directory, 'plain.rdb')];
-    expect(await run('export', whole)).toMatchObject({ status: 0, stderr: expect.stringContaining('Redis 7.4') });
-    expect(await run('export', '--no-field-expiry', plain)).toMatchObject({ status: 0 });
+    const [whole, plain] = [join(cluster.directory, 'whole.rdb'), join(cluster.directory, 'plain.rdb')];
+    expect(await cluster.cli('export', whole)).toMatchObject({
+      status: 0,
+      stderr: expect.stringContaining('Redis 7.4'),
+    });
+    expect(await cluster.cli('export', '--no-field-expiry', plain)).toMatchObject({ status: 0 });
     await client.flushall();
-    expect(await run('import', '--map', `${db}=${db}`, whole)).toMatchObject({ status: 0 });
+    await expectImport(whole, db);
     expect(await contentsOf(client)).toEqual(before);
     await client.flushall();
-    expect(await run('import', '--map', `${db}=${db}`, plain)).toMatchObject({ status: 0 });
+    await expectImport(plain, db);
     expect(await client.call('HTTL', 'large', 'FIELDS', 2, 'f1', 'f101')).toEqual([-1, -1]);
   });
 
   describe.runIf(hasRedis8())('move between Coterie and Redis 8.8', () => {
-    async function startRedis(...options: readonly string[]): Promise<Redis> {
-      const server = await RedisProcess.startProgram(REDIS_8, '--dir', directory, ...options);
-      const redis = new Redis(server.socketPath);
-      onTestFinished(() => {
-        redis.disconnect();
-        return server.stop();
-      });
-      return redis;
-    }
+    const start = async (...options: readonly string[]): Promise<Redis> =>
+      (await startRedis(['--dir', cluster.directory, ...options], REDIS_8)).client;
 
     it('by DUMP and RESTORE', SLOW, async () => {
-      const redis = await startRedis('--sanitize-dump-payload', 'yes');
+      const redis = await start('--sanitize-dump-payload', 'yes');
       await fill(client);
       for (const key of Object.keys(SIZES)) await redis.restore(key, 0, await client.dumpBuffer(key));
       expect(await contentsOf(redis)).toEqual(await contentsOf(client));
     });
 
     it('in an RDB file', SLOW, async () => {
-      const redis = await startRedis();
+      const redis = await start();
       await fill(redis);
       await redis.save();
-      const file = join(directory, 'dump.rdb');
-      expect(await run('import', '--map', `0=${db}`, file)).toMatchObject({ status: 0 });
+      const file = join(cluster.directory, 'dump.rdb');
+      await expectImport(file);
       expect(await contentsOf(client)).toEqual(await contentsOf(redis));
       rmSync(file);
     });
 
     it('in an append-only file, whose later commands may save a field whose time has passed', SLOW, async () => {
-      const redis = await startRedis('--appendonly', 'yes', '--appendfsync', 'always');
+      const redis = await start('--appendonly', 'yes', '--appendfsync', 'always');
       const briefly = (...names: readonly string[]) =>
         redis.call('HSETEX', 'saved', 'PX', 500, 'FIELDS', names.length, ...names.flatMap(name => [name, 'v']));
       await fill(redis);
@@ -149,7 +138,7 @@ describe.each([3, 0])('Hash fields that expire, in database %i,', db => {
       await redis.call('HPERSIST', 'saved', 'FIELDS', 2, 'in base', 'in log');
       await until('the file is rewritten', async () => /aof_rewrite_in_progress:0/.test(await redis.info()));
       await until('a field has expired', async () => (await redis.hexists('saved', 'lost')) === 0);
-      expect(await run('import', '--map', `0=${db}`, join(directory, 'appendonlydir'))).toMatchObject({ status: 0 });
+      await expectImport('appendonlydir');
       expect(await contentsOf(client)).toEqual(await contentsOf(redis));
       expect(await client.hgetall('saved')).toEqual(await redis.hgetall('saved'));
     });

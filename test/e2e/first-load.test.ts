@@ -5,14 +5,22 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startNode } from '../../src/index.ts';
-import { RdbFileOutput } from '../../src/protocol/rdb/file-output.ts';
-import { ENCODING } from '../../src/protocol/rdb/value-output.ts';
 import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
-import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
-import { aofOf, emptyRdbOf, run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
-import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
+import { coterie, startCoterie } from '../cli/coterie-process.ts';
+import {
+  aofOf,
+  emptyRdbOf,
+  rdbOf,
+  run,
+  ServerProcess,
+  serverSite,
+  serverSites,
+  temporaryDir,
+} from '../cli/server-process.ts';
+import { hasRedis } from '../commands/redis-process.ts';
+import { startRedis } from '../migration/redis-server.ts';
 import { valueIn } from '../protocol/rdb/value-in.ts';
-import { freePorts } from '../support/free-ports.ts';
+import { freePort } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 
@@ -28,26 +36,17 @@ function dirWith(aof: Buffer): string {
   return dir;
 }
 
-async function freePort(): Promise<number> {
-  return (await freePorts(1))[0]!;
-}
-
 describe('The first start of coterie server', () => {
   it('refuses a string that would exhaust its memory, and loads it with more', SLOW, async () => {
-    const [dir, port, file] = [temporaryDir(), await freePort(), new RdbFileOutput(10)];
-    file.beginKey(0, Buffer.from('long'), undefined, ENCODING.string);
-    file.value.string(Buffer.alloc(30 << 20));
-    const chunks: Uint8Array[] = [];
-    while (file.value.isFull) chunks.push(file.take());
-    writeFileSync(join(dir, 'dump.rdb'), Buffer.concat([...chunks, file.finish()]));
-    const small = new CoterieProcess(['server', '--bind', '127.0.0.1', '--dir', dir, '--port', String(port)], {
+    const { dir, port, dump, start } = await serverSite();
+    writeFileSync(dump, rdbOf(Buffer.alloc(30 << 20)));
+    const small = startCoterie(['server', '--bind', '127.0.0.1', '--dir', dir, '--port', String(port)], {
       COTERIE_MEMORY_LIMIT: '256mb',
     });
-    onTestFinished(async () => void (await small.end('SIGKILL')));
     expect(await small.ended).toMatchObject({ status: 1 });
     expect(small.output).toContain('MiB in one piece: give the node');
-    await new ServerProcess(dir, port).ready();
-    expect(await run(port, 'STRLEN long')).toEqual([30 << 20]);
+    await start().ready();
+    expect(await run(port, 'STRLEN k')).toEqual([30 << 20]);
   });
 
   it('replays an append-only file as Redis does, and never again', async () => {
@@ -73,8 +72,7 @@ describe('The first start of coterie server', () => {
     expect(await run(port, 'DBSIZE')).toEqual([0]);
     expect(second.stdout).not.toContain('of Redis');
     await second.kill();
-    const renamed = new ServerProcess(dir, port, ...AOF, '--dbfilename', 'cache.rdb');
-    expect([(await renamed.ended).status, renamed.stderr]).toEqual([1, expect.stringContaining('may have newer data')]);
+    await new ServerProcess(dir, port, ...AOF, '--dbfilename', 'cache.rdb').expectRefusal('may have newer data');
   });
 
   it.each([
@@ -92,13 +90,8 @@ describe('The first start of coterie server', () => {
 
   it.runIf(hasRedis())('has the data and functions of a real Redis, and leaves its files untouched', SLOW, async () => {
     const dir = temporaryDir();
-    const [from, port] = (await freePorts(2)) as [number, number];
-    const redis = await RedisProcess.start('--port', `${from}`, '--dir', dir, ...AOF, '--appendfsync', 'always');
-    const source = new Redis(from, '127.0.0.1');
-    onTestFinished(() => {
-      source.disconnect();
-      return redis.stop();
-    });
+    const port = await freePort();
+    const { client: source } = await startRedis(['--dir', dir, ...AOF, '--appendfsync', 'always']);
     await source.eval(FILL, 0, 0);
     await source.function('LOAD', "#!lua name=lib\nredis.register_function('one', function() return 1 end)");
     await source.bgrewriteaof();
@@ -152,18 +145,13 @@ describe('The first start of coterie server', () => {
   });
 
   it('does not start over after a permanent error whose text has the code of a transient one', SLOW, async () => {
-    const failed = new ServerProcess(dirWith(aofOf('UNAVAILABLE k')), await freePort(), ...AOF);
-    expect([(await failed.ended).status, failed.stderr]).toEqual([1, expect.stringContaining('unknown command')]);
+    await new ServerProcess(dirWith(aofOf('UNAVAILABLE k')), await freePort(), ...AOF).expectRefusal('unknown command');
   });
 
   it('stops at a corrupt file, and starts empty only if told to', SLOW, async () => {
     const dir = dirWith(Buffer.concat([aofOf(...Array(1500).fill('INCR n')), Buffer.from('garbage'), aofOf('INCR n')]));
     const port = await freePort();
-    const failed = new ServerProcess(dir, port, ...AOF);
-    expect([(await failed.ended).status, failed.stderr]).toEqual([
-      1,
-      expect.stringContaining('cannot be read from byte'),
-    ]);
+    await new ServerProcess(dir, port, ...AOF).expectRefusal('cannot be read from byte');
     await new ServerProcess(dir, port, ...AOF, '--load-redis-files', 'no').ready();
     expect(await run(port, 'DBSIZE')).toEqual([0]);
   });
@@ -171,42 +159,38 @@ describe('The first start of coterie server', () => {
 
 describe('Three new nodes', () => {
   async function plan(...aofs: readonly (Buffer | undefined)[]) {
-    const ports = await freePorts(6);
-    const dirs = aofs.map(aof => (aof === undefined ? temporaryDir() : dirWith(aof)));
-    const seeds = ports.slice(3).map(port => `127.0.0.1:${port}`);
-    const start = (i: number, ...more: readonly string[]) => {
-      const own = ['--name', `n${i + 1}`, '--bus-port', `${ports[3 + i]}`, '--join', seeds.join()];
-      return new ServerProcess(dirs[i]!, ports[i]!, ...AOF, ...own, ...more);
-    };
-    return { ports, dirs, start };
+    const sites = await serverSites(...AOF);
+    for (const [i, aof] of aofs.entries())
+      if (aof !== undefined) writeFileSync(join(sites[i]!.dir, 'appendonly.aof'), aof);
+    return sites;
   }
 
   it('serve no client until one of them has loaded its files, even after an interruption', SLOW, async () => {
     const counts = Array(1500).fill('INCR n');
-    const { ports, dirs, start } = await plan(undefined, aofOf(...counts, 'TS.ADD t 1 1'), undefined);
-    const [n1, n2, n3] = [start(0), start(1), start(2)];
-    expect([(await n2.ended).status, n2.stderr]).toEqual([1, expect.stringContaining('TS.ADD at byte')]);
-    for (const port of [ports[0]!, ports[2]!]) expect(await run(port, 'GET n', 'SET k v')).toEqual([LOADING, LOADING]);
+    const [a, b, c] = await plan(undefined, aofOf(...counts, 'TS.ADD t 1 1'), undefined);
+    const [n1, n2, n3] = [a.start(), b.start(), c.start()];
+    await n2.expectRefusal('TS.ADD at byte');
+    for (const { port } of [a, c]) expect(await run(port, 'GET n', 'SET k v')).toEqual([LOADING, LOADING]);
 
-    writeFileSync(join(dirs[1]!, 'appendonly.aof'), aofOf(...counts));
-    const [loader] = await Promise.all([start(1), n1, n3].map(node => node.ready()));
-    expect(await run(ports[2]!, 'INCR n')).toEqual([1501]);
+    writeFileSync(join(b.dir, 'appendonly.aof'), aofOf(...counts));
+    const [loader] = await Promise.all([b.start(), n1, n3].map(node => node.ready()));
+    expect(await run(c.port, 'INCR n')).toEqual([1501]);
 
     // Having lost its disk, the node does not know that it has loaded the files.
     await loader!.kill();
-    rmSync(join(dirs[1]!, 'coterie'), { recursive: true });
-    expect((await start(1).ready()).stdout).toContain('not loaded, because the cluster has its own data');
-    expect(await run(ports[1]!, 'GET n')).toEqual(['1501']);
+    rmSync(join(b.dir, 'coterie'), { recursive: true });
+    expect((await b.start().ready()).stdout).toContain('not loaded, because the cluster has its own data');
+    expect(await run(b.port, 'GET n')).toEqual(['1501']);
   });
 
   it('form no cluster while their files differ, and load equal ones once', SLOW, async () => {
-    const { ports, start } = await plan(aofOf('INCR n'), aofOf('INCR n'), aofOf('SET other 1'));
-    const [n1, n2, n3] = [start(0), start(1), start(2)];
+    const [a, b, c] = await plan(aofOf('INCR n'), aofOf('INCR n'), aofOf('SET other 1'));
+    const [n1, n2, n3] = [a.start(), b.start(), c.start()];
     await n1.printed(/different Redis files/);
-    expect((await run(ports[0]!, 'GET n'))[0]).toMatch(/^-CLUSTERDOWN/);
+    expect((await run(a.port, 'GET n'))[0]).toMatch(/^-CLUSTERDOWN/);
     await n3.kill();
-    await Promise.all([n1, n2, start(2, '--load-redis-files', 'no')].map(node => node.ready()));
-    expect(await run(ports[2]!, 'MGET n other')).toEqual([['1', null]]);
+    await Promise.all([n1, n2, c.start('--load-redis-files', 'no')].map(node => node.ready()));
+    expect(await run(c.port, 'MGET n other')).toEqual([['1', null]]);
   });
 });
 

@@ -1,17 +1,12 @@
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { isLong, SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { forEachKey } from './for-each-key.ts';
-import { SMALL_NODE, TestCluster } from './test-cluster.ts';
+import { SMALL_NODE, sharedCluster } from './test-cluster.ts';
 
 describe('five nodes, of which three hold a key', () => {
-  let cluster: TestCluster;
-
-  beforeAll(async () => {
-    cluster = await TestCluster.start(5, SMALL_NODE);
-  });
-  afterAll(() => cluster.stop());
+  const cluster = sharedCluster(5, SMALL_NODE);
 
   it.each(isLong ? [0, 1] : [1])(
     'any node serves any key of keyspace %i, and a pipeline keeps its order over forwarded commands',

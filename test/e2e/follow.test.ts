@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Redis } from 'ioredis';
@@ -11,28 +11,26 @@ import { CheckpointStore } from '../../src/tools/follow/checkpoint-store.ts';
 import { ClusterConnection } from '../../src/tools/follow/cluster-connection.ts';
 import { ReplicaLink } from '../../src/tools/follow/replica-link.ts';
 import { RespConnection } from '../../src/tools/redis-client/resp-client.ts';
-import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
+import { type CoterieProcess, coterie, failure, startCoterie } from '../cli/coterie-process.ts';
 import { temporaryDir } from '../cli/server-process.ts';
 import { hasRedis, REDIS_CLI } from '../commands/redis-process.ts';
-import { RedisServer } from '../migration/redis-server.ts';
+import { RedisServer, startRedis } from '../migration/redis-server.ts';
 import { roundTrip } from '../migration/round-trip.ts';
 import { LIBRARY } from '../migration/workload.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { deliverLate, proxyTo } from './request-proxy.ts';
-import { TestCluster } from './test-cluster.ts';
+import { PRESET, sharedCluster, startCluster, withConfig } from './test-cluster.ts';
 
-let cluster: TestCluster;
+const cluster = sharedCluster(1, PRESET);
 let target: Redis;
 let port: number;
 
-beforeAll(async () => {
-  cluster = await TestCluster.start(1, ['--preset', 'redis']);
+beforeAll(() => {
   target = cluster.client(0);
-  port = cluster.nodes[0]!.port;
+  port = cluster.port;
 });
-afterAll(() => cluster?.stop());
 beforeEach(() => target.flushall());
 
 describe('A batch of an import', () => {
@@ -167,12 +165,7 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
   });
 
   function follow(...args: readonly string[]): CoterieProcess {
-    const importer = new CoterieProcess(['import', '--follow', '-p', `${port}`, ...args, source.replicaUrl]);
-    onTestFinished(async () => {
-      importer.child.kill('SIGKILL');
-      await importer.ended;
-    });
-    return importer;
+    return startCoterie(['import', '--follow', '-p', `${port}`, ...args, source.replicaUrl]);
   }
 
   async function write(...lines: readonly string[]): Promise<void> {
@@ -199,8 +192,7 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
       await caughtUp(first);
       await write('SELECT 5', 'SET moved 1', 'SWAPDB 0 5', 'RPUSH list b');
       await caughtUp(first);
-      first.child.kill('SIGKILL');
-      await first.ended;
+      await first.kill();
 
       // These arrive late, and without a SELECT. The lease is renewed in time only at the source.
       await source.client.function('LOAD', LIBRARY);
@@ -226,10 +218,7 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
 
       // A supervisor that starts it again must not overwrite what clients have written since.
       const again = await coterie(['import', '--follow', '-p', `${port}`, source.replicaUrl]);
-      expect(again).toMatchObject({
-        status: 1,
-        stderr: expect.stringContaining('database 0 of the cluster has 1 keys'),
-      });
+      expect(again).toMatchObject(failure('database 0 of the cluster has 1 keys'));
     },
   );
 
@@ -335,11 +324,8 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
   });
 
   it('refuses a keyspace with a default TTL', SLOW, async () => {
-    const config = join(temporaryDir(), 'coterie.yaml');
-    writeFileSync(config, 'keyspaces: [{ db: 0, name: cache, policy: strong, ttl: 1h }]');
-    const cache = await TestCluster.start(1, ['--config', config]);
-    onTestFinished(() => cache.stop());
-    const importer = follow('-p', `${cache.nodes[0]!.port}`);
+    const cache = await startCluster(1, withConfig('keyspaces: [{ db: 0, name: cache, policy: strong, ttl: 1h }]'));
+    const importer = follow('-p', `${cache.port}`);
     expect(await importer.ended).toMatchObject({ status: 1 });
     expect(importer.stderr).toContain('keyspace cache has a ttl');
   });
@@ -376,7 +362,7 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     await caughtUp(importer);
 
     const exporting = (map: string) => coterie(['export', '-p', `${port}`, '--map', map, join(temporaryDir(), 'f')]);
-    expect(await exporting('4=0')).toMatchObject({ status: 1, stderr: expect.stringContaining('has not ended') });
+    expect(await exporting('4=0')).toMatchObject(failure('has not ended'));
     expect(await exporting('3=0')).toMatchObject({ status: 0 });
     const saving = promisify(execFile)(REDIS_CLI, ['-p', `${port}`, '--rdb', join(temporaryDir(), 'f')]);
     await expect(saving).rejects.toMatchObject({ code: 1 });
@@ -427,13 +413,11 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
 
   it('lets a source shut down, which waits for the exact offset', SLOW, async () => {
     const options = ['--shutdown-timeout', '3600', '--repl-ping-replica-period', '3600'];
-    const servers = await Promise.all([RedisServer.start(options), RedisServer.start(options)]);
-    onTestFinished(async () => void (await Promise.all(servers.map(server => server.stop()))));
+    const servers = await Promise.all([startRedis(options), startRedis(options)]);
     const urls = [servers[0].url, servers[1].replicaUrl];
     await Promise.all(
       servers.map(async (server, i) => {
-        const importer = new CoterieProcess(['import', '--follow', '-p', `${port}`, '--map', `0=${i}`, urls[i]!]);
-        onTestFinished(() => void importer.child.kill('SIGKILL'));
+        startCoterie(['import', '--follow', '-p', `${port}`, '--map', `0=${i}`, urls[i]!]);
         await until('it follows', async () => (await server.client.incr('n')) > 0 && (await server.acknowledged()) > 0);
         const admin = new RespConnection({ host: '127.0.0.1', port: server.port });
         server.client.disconnect();
@@ -477,12 +461,7 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     await write('SET k 1 EX 3600', 'ACL SETUSER scanner on >secret ~* +scan +dump +pttl');
     for (const user of ['replica', 'scanner']) {
       await target.flushall();
-      const { status } = await coterie([
-        'import',
-        '-p',
-        `${port}`,
-        `redis://${user}:secret@127.0.0.1:${source.port}/0`,
-      ]);
+      const { status } = await cluster.cli('import', `redis://${user}:secret@127.0.0.1:${source.port}/0`);
       expect([status, await target.ttl('k')]).toEqual([0, expect.closeTo(3_600, -3)]);
     }
   });

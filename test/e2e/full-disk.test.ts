@@ -9,11 +9,9 @@ import { promisify } from 'node:util';
 import type { Redis } from 'ioredis';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { preallocatedSegmentsIn } from '../../src/io/disk/space/preallocated-segments.ts';
-import { coterie } from '../cli/coterie-process.ts';
 import { hasRedisCli, REDIS_CLI } from '../commands/redis-process.ts';
 import { isLong, LONG_ONLY } from '../support/long.ts';
 import { mayMount, SmallFileSystem } from '../support/small-file-system.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -109,37 +107,35 @@ function keepFilling(path: string): () => void {
 }
 
 describe.skipIf(!mayMount || !hasRedisCli())('a full volume', () => {
-  let directory: string;
   let volumes: SmallFileSystem[];
   let cluster: TestCluster;
 
   beforeEach(() => {
-    directory = temporaryDirectory();
     volumes = [];
+    cluster = new TestCluster();
   });
 
   afterEach(async () => {
-    await cluster?.stop();
+    await cluster.stop();
     for (const volume of volumes) volume.unmount();
-    rmSync(directory, { recursive: true, force: true });
+    await cluster.close();
   });
 
   /** Starts a node on a volume of each size. */
   async function start(sizes: readonly number[]): Promise<void> {
-    volumes = sizes.map((bytes, i) => new SmallFileSystem(join(directory, `n${i + 1}`), bytes));
-    cluster = await TestCluster.start(sizes.length, name => ['--data-dir', join(directory, name, 'data')]);
+    await cluster.create(sizes.length, ({ dir }) => ['--data-dir', join(dir, 'data')]);
+    volumes = sizes.map((bytes, i) => new SmallFileSystem(cluster.nodes[i]!.dir, bytes));
+    await cluster.start();
   }
 
   async function redisCli(db: number, ...args: readonly string[]): Promise<string> {
-    const port = String(cluster.nodes[0]!.port);
+    const port = String(cluster.port);
     return (await promisify(execFile)(REDIS_CLI, ['-p', port, '-n', String(db), ...args])).stdout.trim();
   }
 
   async function restart(signal: NodeJS.Signals): Promise<void> {
     for (const node of cluster.nodes) expect(node.output).not.toMatch(FAILED_FLUSH);
-    await Promise.all(cluster.nodes.map(node => node.end(signal)));
-    for (const node of cluster.nodes) node.start();
-    await cluster.untilWhole();
+    await cluster.restart(signal);
   }
 
   /** The steps of "A volume is full" in troubleshooting.md. */
@@ -148,8 +144,8 @@ describe.skipIf(!mayMount || !hasRedisCli())('a full volume', () => {
     await restart(db === 3 ? 'SIGKILL' : 'SIGTERM');
     for (const index of cluster.nodes.keys()) await keys.expectOn(cluster.client(index, db));
 
-    const path = join(directory, 'dump.rdb');
-    expect(await coterie(['export', '-p', String(cluster.nodes[0]!.port), path])).toMatchObject({ status: 0 });
+    const path = join(cluster.directory, 'dump.rdb');
+    expect(await cluster.cli('export', path)).toMatchObject({ status: 0 });
     keys.expectIn(path);
     rmSync(path);
     await redisCli(db, '--rdb', path);

@@ -1,24 +1,13 @@
 import { once } from 'node:events';
-import { rmSync } from 'node:fs';
-import { connect, type Socket } from 'node:net';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { Socket } from 'node:net';
+import { describe, expect, it, vi } from 'vitest';
+import { sendRaw } from '../support/clients.ts';
 import { SLOW } from '../support/long.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { type Flags, ON_DISK, startCluster, type TestCluster } from './test-cluster.ts';
 
-async function start(size: number, timeout: string, ...flags: readonly string[]): Promise<TestCluster> {
-  const cluster = await TestCluster.start(size, ['--shutdown-timeout', timeout, ...flags]);
-  onTestFinished(() => cluster.stop());
-  return cluster;
-}
-
-/** Sends the commands to the first node, and reads no reply. */
-function send({ nodes }: TestCluster, commands: string): Socket {
-  const socket = connect(nodes[0]!.port, '127.0.0.1').on('error', () => {});
-  onTestFinished(() => void socket.destroy());
-  socket.write(commands);
-  return socket;
+function start(size: number, timeout: string, ...flags: readonly Flags[]): Promise<TestCluster> {
+  return startCluster(size, ['--shutdown-timeout', timeout, flags]);
 }
 
 async function untilExecStarts(socket: Socket): Promise<void> {
@@ -35,7 +24,10 @@ describe('a graceful shutdown', () => {
     SLOW,
     async () => {
       const cluster = await start(3, '10m');
-      const socket = send(cluster, `SELECT 1\r\nMULTI\r\n${increments(300)}SELECT 2\r\nSET last write\r\nEXEC\r\n`);
+      const socket = sendRaw(
+        cluster.port,
+        `SELECT 1\r\nMULTI\r\n${increments(300)}SELECT 2\r\nSET last write\r\nEXEC\r\n`,
+      );
       await untilExecStarts(socket);
       socket.resetAndDestroy();
       await cluster.nodes[0]!.end('SIGTERM');
@@ -59,18 +51,14 @@ describe('a graceful shutdown', () => {
   });
 
   it('finishes the transaction of a client that does not read its replies', SLOW, async () => {
-    const directory = temporaryDirectory();
-    onTestFinished(() => rmSync(directory, { recursive: true }));
-    const cluster = await start(1, '30s', '--data-dir', directory);
+    const cluster = await start(1, '30s', ON_DISK);
     const [node, client] = [cluster.nodes[0]!, cluster.client(0, 1)];
     await client.set('large', Buffer.alloc(1 << 20));
     // The reads are on two slots, so the increments before and after them are separate transactions.
     const reads = 'MGET large counter\r\n'.repeat(50);
-    send(cluster, `SELECT 1\r\nMULTI\r\n${increments(1)}${reads}${increments(99)}EXEC\r\n`);
+    sendRaw(cluster.port, `SELECT 1\r\nMULTI\r\n${increments(1)}${reads}${increments(99)}EXEC\r\n`);
     await until('the transaction has started', async () => (await client.get('counter')) === '1');
-    await node.end('SIGTERM');
-    node.start();
-    await cluster.untilWhole();
+    await cluster.restart('SIGTERM', [node]);
     expect(await cluster.client(0, 1).get('counter')).toBe('100');
   });
 
@@ -97,7 +85,7 @@ describe('a graceful shutdown', () => {
 
   it('warns if it has no time to finish a transaction', SLOW, async () => {
     const cluster = await start(3, '2s');
-    await untilExecStarts(send(cluster, `SELECT 1\r\nMULTI\r\n${increments(100_000)}EXEC\r\n`));
+    await untilExecStarts(sendRaw(cluster.port, `SELECT 1\r\nMULTI\r\n${increments(100_000)}EXEC\r\n`));
     await cluster.nodes[0]!.end('SIGTERM');
     await expect.poll(() => cluster.nodes[0]!.output).toContain('stopping before all commands have finished');
   });

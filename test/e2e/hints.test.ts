@@ -1,11 +1,9 @@
-import { rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { infoField } from '../support/clients.ts';
 import { SLOW } from '../support/long.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { sharedCluster, withConfig } from './test-cluster.ts';
 
 const KEYSPACES = `keyspaces:
   - { db: 0, name: eventual, policy: eventual }
@@ -14,26 +12,16 @@ const KEYSPACES = `keyspaces:
 
 /** Sum of a field of `INFO` over the nodes of these clients. */
 async function sum(field: string, clients: readonly Redis[]): Promise<number> {
-  const texts = await Promise.all(clients.map(client => client.info('coterie')));
-  const pattern = new RegExp(`^${field}:(\\d+)`, 'm');
-  return texts.reduce((total, text) => total + Number(pattern.exec(text)![1]), 0);
+  const values = await Promise.all(clients.map(client => infoField(client, field)));
+  return values.reduce((total, value) => total + Number(value), 0);
 }
 
 describe('hints between real processes', () => {
-  let directory: string;
-  let cluster: TestCluster;
+  const cluster = sharedCluster(5, withConfig(KEYSPACES));
   let clients: Redis[];
 
-  beforeAll(async () => {
-    directory = temporaryDirectory();
-    const file = join(directory, 'coterie.yaml');
-    writeFileSync(file, KEYSPACES);
-    cluster = await TestCluster.start(5, ['--config', file]);
-    clients = cluster.nodes.map((_, index) => cluster.client(index));
-  });
-  afterAll(async () => {
-    await cluster.stop();
-    rmSync(directory, { recursive: true });
+  beforeAll(() => {
+    clients = cluster.clients();
   });
 
   it('a paused node receives the writes that it missed when it resumes', SLOW, async () => {
@@ -57,7 +45,7 @@ describe('hints between real processes', () => {
     const gone = cluster.nodes.filter(({ name }) => names.indexOf(name) > 0);
     for (const node of gone) await node.end('SIGKILL');
     const running = clients.filter((_, index) => !gone.includes(cluster.nodes[index]!));
-    const sloppy = cluster.nodes.map((_, index) => cluster.client(index, 4));
+    const sloppy = cluster.clients(4);
     const first = sloppy[cluster.nodes.findIndex(({ name }) => name === names[0])]!;
     await until('a write is accepted', async () => (await first.set('k', 'v')) === 'OK');
     expect(await sum('stand_ins_asked', running)).toBeGreaterThan(0);

@@ -2,28 +2,26 @@
 
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { hashTagOf, slotOf } from '../../src/protocol/redis/slots.ts';
-import { sendRequests } from '../../src/tools/redis-client/resp-client.ts';
-import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
-import { run } from '../cli/server-process.ts';
+import { type CoterieProcess, coterie, failure, startCoterie } from '../cli/coterie-process.ts';
+import { run, send } from '../cli/server-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
 import { deliverLate, proxyTo } from './request-proxy.ts';
-import { TestCluster } from './test-cluster.ts';
+import { PRESET, sharedCluster } from './test-cluster.ts';
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key${i}`);
 const HALF = 8_192;
 
 describe.runIf(hasRedis())('coterie import from a Redis Cluster', () => {
   const servers: RedisProcess[] = [];
-  let target: TestCluster;
+  const target = sharedCluster(1, [PRESET, '--shards', '3']);
   let port: number;
   let [first, second, replica] = [0, 0, 0];
 
   const asAdmin = async (at: number, ...lines: readonly string[]) => (await run(at, 'AUTH secret', ...lines)).at(-1);
   const importFrom = (from: number, user = '', flags = ['--cluster']) =>
     coterie(['import', '-p', `${port}`, ...flags, `redis://${user}:secret@127.0.0.1:${from}`]);
-  const failure = (text: string) => ({ status: 1, stderr: expect.stringContaining(text) });
 
   beforeAll(async () => {
     const ports = await freePorts(6);
@@ -42,8 +40,7 @@ describe.runIf(hasRedis())('coterie import from a Redis Cluster', () => {
     }
     await asAdmin(first, `CLUSTER ADDSLOTSRANGE 0 ${HALF - 1}`);
     await asAdmin(second, `CLUSTER ADDSLOTSRANGE ${HALF} ${2 * HALF - 1}`);
-    target = await TestCluster.start(1, ['--preset', 'redis', '--shards', '3']);
-    port = target.nodes[0]!.port;
+    port = target.port;
     for (const each of [first, second, replica])
       await until('the Redis Cluster is up', async () =>
         /cluster_state:ok/.test(String(await asAdmin(each, 'CLUSTER INFO'))),
@@ -52,7 +49,7 @@ describe.runIf(hasRedis())('coterie import from a Redis Cluster', () => {
     // Each master redirects the keys of the other.
     for (const each of [first, second]) await asAdmin(each, ...KEYS.map(key => `SET ${key} ${key}`));
   });
-  afterAll(() => Promise.all([target?.stop(), ...servers.map(server => server.stop())]));
+  afterAll(() => Promise.all(servers.map(server => server.stop())));
   beforeEach(() => run(port, 'FLUSHALL'));
 
   it.each(['default', 'scanner'])('reads all masters, given any node and the user %s', async user => {
@@ -83,27 +80,13 @@ describe.runIf(hasRedis())('coterie import from a Redis Cluster', () => {
 
   describe('with --follow', () => {
     const [low, high] = [hashTagOf(5), hashTagOf(HALF + 5)];
-    const follow = (to = port, ...flags: readonly string[]): CoterieProcess => {
-      const process = new CoterieProcess([
-        'import',
-        '-p',
-        `${to}`,
-        '--follow',
-        '--cluster',
-        ...flags,
-        `redis://:secret@127.0.0.1:${first}`,
-      ]);
-      onTestFinished(() => void process.child.kill('SIGKILL'));
-      return process;
-    };
+    const follow = (to = port, ...flags: readonly string[]): CoterieProcess =>
+      startCoterie(['import', '-p', `${to}`, '--follow', '--cluster', ...flags, `redis://:secret@127.0.0.1:${first}`]);
     const loadLibrary = (at: number, name: string) =>
-      sendRequests(
-        { host: '127.0.0.1', port: at },
-        [
-          ['AUTH', 'secret'],
-          ['FUNCTION', 'LOAD', `#!lua name=${name}\nredis.register_function('${name}', function() return 7 end)`],
-        ],
-        DEADLINE_MS,
+      send(
+        at,
+        ['AUTH', 'secret'],
+        ['FUNCTION', 'LOAD', `#!lua name=${name}\nredis.register_function('${name}', function() return 7 end)`],
       );
     const inSync = (process: CoterieProcess) =>
       Promise.all([first, second].map(each => process.printed(new RegExp(`${each} in sync`))));
@@ -160,7 +143,7 @@ describe.runIf(hasRedis())('coterie import from a Redis Cluster', () => {
       });
 
       it('needs the source, and ends the import if no slot has moved', async () => {
-        expect(await finish()).toMatchObject({ status: 2, stderr: expect.stringContaining('give the redis:// URL') });
+        expect(await finish()).toMatchObject(failure('give the redis:// URL', 2));
         expect(await finishChecked()).toMatchObject({ status: 0 });
         expect(await finishChecked()).toMatchObject(failure('holds no import'));
       });

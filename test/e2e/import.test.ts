@@ -1,4 +1,3 @@
-import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
@@ -7,13 +6,11 @@ import { Importer } from '../../src/tools/import/importer.ts';
 import { connectTo } from '../../src/tools/redis-client/endpoint.ts';
 import { type Connection, RespConnection } from '../../src/tools/redis-client/resp-client.ts';
 import { RestoreTarget } from '../../src/tools/restore/restore-target.ts';
-import { coterie } from '../cli/coterie-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
 import { valueIn } from '../protocol/rdb/value-in.ts';
 import { freePortRange } from '../support/free-ports.ts';
 import { isLong, SLOW } from '../support/long.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
-import { TestCluster } from './test-cluster.ts';
+import { sharedCluster } from './test-cluster.ts';
 
 const PASSWORD = 'se:cret@';
 const EXPIRES_AT_MS = Date.now() + 3_600_000;
@@ -43,32 +40,28 @@ for i = 1, 500 do redis.call('SET', 'key ' .. i, i) end
 `;
 
 describe.runIf(hasRedis())('coterie import', () => {
-  let directory: string;
   let redis: RedisProcess;
   let source: Redis;
-  let cluster: TestCluster;
+  const cluster = sharedCluster(1);
   let target: Redis;
 
   beforeAll(async () => {
-    directory = temporaryDirectory();
     const port = await freePortRange(1);
-    redis = await RedisProcess.start('--port', `${port}`, '--dir', directory, '--requirepass', PASSWORD);
+    redis = await RedisProcess.start('--port', `${port}`, '--dir', cluster.directory, '--requirepass', PASSWORD);
     source = new Redis(port, '127.0.0.1', { password: PASSWORD });
     await source.eval(FILL, 0);
     await source.pexpireat('list 3', EXPIRES_AT_MS);
     await source.pexpireat('text', EXPIRES_AT_MS);
     await source.function('LOAD', LIBRARY);
-    cluster = await TestCluster.start(1);
     target = cluster.client(0, 3);
   });
   afterAll(async () => {
     source?.disconnect();
-    await Promise.all([cluster?.stop(), redis?.stop()]);
-    rmSync(directory, { recursive: true, force: true });
+    await redis?.stop();
   });
   beforeEach(() => target.flushall());
 
-  const run = (...args: readonly string[]) => coterie(['import', '-p', `${cluster.nodes[0]!.port}`, ...args]);
+  const run = (...args: readonly string[]) => cluster.cli('import', ...args);
   const url = () => `redis://:${encodeURIComponent(PASSWORD)}@127.0.0.1:${source.options.port}`;
 
   /** Each key with its value, but not when consumers were seen: nothing can set that. */
@@ -97,7 +90,7 @@ describe.runIf(hasRedis())('coterie import', () => {
     async compression => {
       await source.config('SET', 'rdbcompression', compression);
       await source.save();
-      const outcome = await run(join(directory, 'dump.rdb'));
+      const outcome = await run(join(cluster.directory, 'dump.rdb'));
       expect(outcome).toEqual({
         status: 0,
         stderr: '',
@@ -158,7 +151,7 @@ describe.runIf(hasRedis())('coterie import', () => {
   it('does not drop the TTL of a key that is created again between its PTTL and its DUMP', SLOW, async () => {
     const host = '127.0.0.1';
     const connection = RespConnection.ofBytes(connectTo({ host, port: source.options.port! }));
-    const node = await RestoreTarget.open({ host, port: cluster.nodes[0]!.port });
+    const node = await RestoreTarget.open({ host, port: cluster.port });
     const holder = source.duplicate({ db: 6 });
     onTestFinished(async () => {
       await holder.flushdb();
@@ -260,7 +253,7 @@ describe.runIf(hasRedis())('coterie import', () => {
     expect(await target.dbsize()).toBe((await source.dbsize()) + 3);
     // Coterie as the source.
     await strings.set('c', 3);
-    const { stdout } = await run(`redis://127.0.0.1:${cluster.nodes[0]!.port}`);
+    const { stdout } = await run(`redis://127.0.0.1:${cluster.port}`);
     expect(stdout).toContain('keyspace 3 (strong): 3 keys\n');
     expect(await target.get('c')).toBe('3');
   });

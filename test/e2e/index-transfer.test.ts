@@ -4,15 +4,16 @@ import { once } from 'node:events';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { RdbFileOutput } from '../../src/protocol/rdb/file-output.ts';
-import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
+import { coterie, failure, startCoterie } from '../cli/coterie-process.ts';
 import { aofOf, emptyRdbOf, run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
-import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
+import { hasRedis } from '../commands/redis-process.ts';
+import { startRedis } from '../migration/redis-server.ts';
 import { recordOf } from '../protocol/rdb/redis-records.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { DEADLINE_MS } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { PRESET, sharedCluster } from './test-cluster.ts';
 
 const BOOKS = [
   'HSET b:1 title dune year 1965',
@@ -53,25 +54,20 @@ const STACK_RDB = Buffer.concat([
   emptyRdbOf('7.4.0').subarray(-9),
 ]);
 
-let cluster: TestCluster;
+const cluster = sharedCluster(1, PRESET);
 let port: number;
 
-beforeAll(async () => {
-  cluster = await TestCluster.start(1, ['--preset', 'redis']);
-  port = cluster.nodes[0]!.port;
+beforeAll(() => {
+  port = cluster.port;
 });
-afterAll(() => cluster?.stop());
 beforeEach(() => run(port, 'FLUSHALL'));
-
-const onCluster = (...args: readonly string[]) => coterie([...args, '-p', `${port}`]);
 
 it('an index alone is an unsaved change, and comes back from dump.rdb', async () => {
   const [dir, other, [own]] = [temporaryDir(), temporaryDir(), await freePorts(1)];
   const first = await new ServerProcess(dir, own!, '--save', '3600', '1').ready();
   const replies = await run(own!, 'SELECT 5', ...BOOKS.toSpliced(1, 0, 'SAVE'), 'INFO persistence');
   expect(replies.at(-1)).toMatch(/rdb_changes_since_last_save:[1-9]/);
-  first.child.kill('SIGTERM');
-  await first.ended;
+  await first.end('SIGTERM');
   copyFileSync(join(dir, 'dump.rdb'), join(other, 'dump.rdb'));
   await new ServerProcess(other, own!).ready();
   expect(await run(own!, 'FT._LIST', 'SELECT 5', SEARCH)).toEqual([[], 'OK', FOUND]);
@@ -80,9 +76,9 @@ it('an index alone is an unsaved change, and comes back from dump.rdb', async ()
 it('an import maps the database of an index, accepts an equal one, and replaces no other index or alias', async () => {
   const path = join(temporaryDir(), 'export.rdb');
   await run(port, 'SELECT 1', ...BOOKS, 'SELECT 2', ...BOOKS, 'SELECT 3', ...BOOKS, 'SELECT 4', ...BOOKS);
-  await onCluster('export', path, '--map', '1=0,2=2,3=3,4=4');
+  await cluster.cli('export', path, '--map', '1=0,2=2,3=3,4=4');
   await run(port, 'SELECT 6', 'FT.CREATE bücher SCHEMA x TAG', 'SELECT 7', 'FT.CREATE shelf SCHEMA x TAG');
-  expect(await onCluster('import', path, '--map', '0=5,2=2,3=6,4=7')).toMatchObject({
+  expect(await cluster.cli('import', path, '--map', '0=5,2=2,3=6,4=7')).toMatchObject({
     status: 1,
     stderr:
       'coterie: not imported: search index "bücher" of database 3 (the name is in use, with another definition)\n' +
@@ -95,23 +91,22 @@ it('an import maps the database of an index, accepts an equal one, and replaces 
 it('an import creates indexes and aliases when the keys have filled the memory', async () => {
   const path = join(temporaryDir(), 'export.rdb');
   await run(port, ...BOOKS.slice(1));
-  await onCluster('export', path);
+  await cluster.cli('export', path);
   await run(port, 'FLUSHALL', BOOKS[0]!, 'SETRANGE filler 1100000 x');
   expect(await run(port, 'CONFIG SET maxmemory 1mb', 'SET a b')).toEqual(['OK', expect.stringMatching(/^-OOM/)]);
-  const imported = await onCluster('import', path);
+  const imported = await cluster.cli('import', path);
   await run(port, 'CONFIG SET maxmemory 0');
   expect(imported).toMatchObject({ status: 0, stderr: '' });
   expect(await run(port, SEARCH)).toEqual([FOUND]);
 });
 
 it.runIf(hasRedis())('Redis loads a file with indexes, and an export names those that Redis refuses', async () => {
-  const [dir, [other]] = [temporaryDir(), await freePorts(1)];
+  const dir = temporaryDir();
   await run(port, ...BOOKS);
-  await onCluster('export', join(dir, 'dump.rdb'));
-  const redis = await RedisProcess.start('--port', `${other}`, '--dir', dir);
-  onTestFinished(() => redis.stop());
-  expect(await run(other!, 'DEL b:1')).toEqual([1]);
-  expect(await onCluster('export', `redis://127.0.0.1:${other}`)).toMatchObject({
+  await cluster.cli('export', join(dir, 'dump.rdb'));
+  const redis = await startRedis(['--dir', dir]);
+  expect(await run(redis.port, 'DEL b:1')).toEqual([1]);
+  expect(await cluster.cli('export', redis.url)).toMatchObject({
     status: 1,
     stdout: expect.stringContaining('1 keys'),
     stderr: expect.stringMatching(/not exported: search index "bücher" .* unknown command 'FT.CREATE'/),
@@ -139,7 +134,7 @@ it('a file of Redis brings its indexes, aliases and template hashes, at a start 
     Buffer.from(items.join(''), 'latin1'),
   ];
   writeFileSync(join(dir, 'dump.rdb'), Buffer.concat(parts));
-  expect(await onCluster('import', join(dir, 'dump.rdb'))).toMatchObject({
+  expect(await cluster.cli('import', join(dir, 'dump.rdb'))).toMatchObject({
     status: 1,
     stderr:
       'coterie: not imported: 2 synonyms of search index "books" of database 0 (synonyms are not supported)\n' +
@@ -161,16 +156,15 @@ it('a save and an export name a key for which Redis would refuse the file', asyn
     status: 0,
     stderr: 'coterie: Redis would refuse this file: the key "deep" of database 0 is a JSON document of 128 levels\n',
   });
-  expect(await onCluster('import', path)).toMatchObject({ status: 0, stderr: '' });
+  expect(await cluster.cli('import', path)).toMatchObject({ status: 0, stderr: '' });
 });
 
 it('an append-only file is loaded and imported with its indexes, and the others are named', async () => {
   const [dir, [own]] = [temporaryDir(), await freePorts(1)];
   writeFileSync(join(dir, 'appendonly.aof'), Buffer.concat([STACK_RDB, LOGGED]));
-  expect(await onCluster('import', join(dir, 'appendonly.aof'))).toMatchObject({
-    status: 1,
-    stderr: expect.stringContaining(REFUSALS.map(what => `coterie: not imported: ${what}\n`).join('')),
-  });
+  expect(await cluster.cli('import', join(dir, 'appendonly.aof'))).toMatchObject(
+    failure(REFUSALS.map(what => `coterie: not imported: ${what}\n`).join('')),
+  );
   const server = await new ServerProcess(dir, own!, '--appendonly', 'yes').ready();
   expect(server.stdout.match(/not loaded: /g)).toHaveLength(REFUSALS.length);
   for (const each of [port, own!]) expect(await run(each, 'FT._LIST', SEARCH)).toEqual([['bücher'], FOUND]);
@@ -193,11 +187,8 @@ it('a followed stream changes indexes, and continues after one that is refused',
   ).listen(0, '127.0.0.1');
   await once(master, 'listening');
   const url = `redis://127.0.0.1:${(master.address() as AddressInfo).port}`;
-  const follower = new CoterieProcess(['import', '--follow', url, '-p', `${port}`]);
-  onTestFinished(() => {
-    follower.child.kill('SIGKILL');
-    master.close();
-  });
+  const follower = startCoterie(['import', '--follow', url, '-p', `${port}`]);
+  onTestFinished(() => void master.close());
   for (const what of REFUSALS) await expect.poll(() => follower.stderr, { timeout: DEADLINE_MS }).toContain(what);
   expect(await run(port, 'FT._LIST', SEARCH)).toEqual([['first', 'bücher'], FOUND]);
 });

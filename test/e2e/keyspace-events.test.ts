@@ -1,14 +1,10 @@
 // @module-tag slow
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { sharedCluster } from './test-cluster.ts';
 
-let cluster: TestCluster;
-beforeAll(async () => {
-  cluster = await TestCluster.start(3);
-});
-afterAll(() => cluster.stop());
+const cluster = sharedCluster(3);
 
 /** Subscribes at this node to `del` and `expired` events, as session stores do. */
 async function listen(node: number): Promise<string[]> {
@@ -26,9 +22,7 @@ it('sessions that expire are reported once at every node, also after one has res
   await clients[0]!.config('SET', 'notify-keyspace-events', 'Egx');
   for (const client of clients) expect(await eventsShown(client)).toEqual(['notify-keyspace-events', 'gxE']);
   const restarted = cluster.nodes[2]!;
-  await restarted.end('SIGKILL');
-  restarted.start();
-  await cluster.untilWhole();
+  await cluster.restart('SIGKILL', [restarted]);
   expect(await eventsShown(clients[2]!)).toEqual(['notify-keyspace-events', 'gxE']);
 
   const received = await Promise.all([0, 1, 2].map(listen));

@@ -1,29 +1,19 @@
 // @module-tag slow
 
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
-import { Redis } from 'ioredis';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { hasRedis72, RedisProcess } from '../commands/redis-process.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
+import type { Redis } from 'ioredis';
+import { expect, it } from 'vitest';
+import { hasRedis72 } from '../commands/redis-process.ts';
+import { startRedis } from '../migration/redis-server.ts';
+import { clientOf } from '../support/clients.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { ON_DISK, sharedCluster } from './test-cluster.ts';
 
 const DB = 3;
 const ENDLESS = "local key = 'done'\nwhile redis.call('EXISTS', key) == 0 do end";
 const LIBRARY =
   "#!lua name=loops\nredis.register_function('wait', function() while redis.call('EXISTS', 'done') == 0 do end end)";
 
-const directory = temporaryDirectory();
-let cluster: TestCluster;
-
-beforeAll(async () => {
-  cluster = await TestCluster.start(3, name => ['--data-dir', join(directory, name)]);
-});
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(directory, { recursive: true });
-});
+const cluster = sharedCluster(3, ON_DISK);
 
 function replyTo(client: Redis, name: string, ...args: readonly string[]): Promise<string> {
   return client.call(name, ...args).then(String, error => error.message);
@@ -57,25 +47,20 @@ async function transcriptOf(caller: Redis, operator: Redis): Promise<readonly st
 }
 
 it.skipIf(!hasRedis72())('SCRIPT KILL and FUNCTION KILL reply as in Redis', async () => {
-  const redis = await RedisProcess.start('--busy-reply-threshold', '100');
-  const clients = [new Redis(redis.socketPath), new Redis(redis.socketPath)] as const;
-  onTestFinished(async () => {
-    for (const client of clients) client.disconnect();
-    await redis.stop();
-  });
+  const { client, port } = await startRedis(['--busy-reply-threshold', '100']);
+  const clients = [client, clientOf(port)] as const;
   await clients[1].ping();
-  await shortenThreshold([0, 1, 2].map(node => cluster.client(node)));
+  await shortenThreshold(cluster.clients());
   expect(await transcriptOf(cluster.client(0, DB), cluster.client(1, DB))).toEqual(await transcriptOf(...clients));
 });
 
 it('COTERIE KILLSCRIPT ends a script that has written, after a restart of all nodes', async () => {
-  await shortenThreshold([0, 1, 2].map(node => cluster.client(node)));
+  await shortenThreshold(cluster.clients());
   const lost = replyTo(cluster.client(0, DB), 'EVAL', `redis.call('INCR', 'n') ${ENDLESS}`, '0');
   await untilBusy(cluster.client(1, DB), 'FUNCTION');
   await Promise.all([...cluster.nodes.map(node => node.end('SIGKILL')), lost]);
-  for (const node of cluster.nodes) node.start();
-  await cluster.untilWhole();
-  await shortenThreshold([0, 1, 2].map(node => cluster.client(node)));
+  await cluster.start();
+  await shortenThreshold(cluster.clients());
   const operator = cluster.client(2, DB);
   await untilBusy(operator, 'FUNCTION');
   expect(await replyTo(operator, 'SCRIPT', 'KILL')).toMatch(/^UNKILLABLE/);

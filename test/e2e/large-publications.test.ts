@@ -1,14 +1,13 @@
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { PRESET, startCluster } from './test-cluster.ts';
 
 const PUBLISHERS = 16;
 
 it('a burst of messages that exceeds the send queue reaches a subscriber on another node', SLOW, async () => {
   const queue = ['--bus-queue-limit', '1mb', '--bus-queue-high-water', '512kb', '--bus-queue-low-water', '64kb'];
-  const cluster = await TestCluster.start(2, ['--preset', 'redis', '--output-buffer-limit', '1gb', ...queue]);
-  onTestFinished(() => cluster.stop());
+  const cluster = await startCluster(2, [PRESET, '--output-buffer-limit', '1gb', queue]);
   const subscriber = cluster.client(1, 0);
   const received = new Map<string, string>();
   subscriber.on('pmessageBuffer', (_, channel: Buffer, payload: Buffer) =>

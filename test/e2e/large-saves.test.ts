@@ -3,14 +3,15 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Redis } from 'ioredis';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import type { Redis } from 'ioredis';
+import { describe, expect, it } from 'vitest';
 import { type Request, sendRequests, throwOnError } from '../../src/tools/redis-client/resp-client.ts';
 import { listShards } from '../../src/tools/redis-client/shard-list.ts';
-import { run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
+import { run, ServerProcess, serverSite } from '../cli/server-process.ts';
 import { hasRedis8, REDIS_8 } from '../commands/redis-8.ts';
-import { RedisProcess } from '../commands/redis-process.ts';
-import { freePorts } from '../support/free-ports.ts';
+import { startRedis } from '../migration/redis-server.ts';
+import { clientOf } from '../support/clients.ts';
+import { freePort } from '../support/free-ports.ts';
 import { isLong } from '../support/long.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
 
@@ -18,12 +19,6 @@ const IN_MEMORY = ['--save', ''];
 
 async function send(port: number, ...requests: readonly Request[]) {
   return throwOnError(await sendRequests({ host: '127.0.0.1', port }, requests, DEADLINE_MS));
-}
-
-function clientOf(port: number): Redis {
-  const client = new Redis(port, '127.0.0.1');
-  onTestFinished(() => client.disconnect());
-  return client;
 }
 
 /** Large collections of every type, and a stream of several megabytes with a pending entry that is deleted. */
@@ -66,22 +61,11 @@ function digestOf(reply: unknown): string {
 
 describe('A saved file', () => {
   it.each(['Coterie', ...(hasRedis8() ? ['Redis 8.8'] : [])])('gives %s every large collection', async reader => {
-    const [dir, [port, otherPort]] = [temporaryDir(), (await freePorts(2)) as [number, number]];
-    await new ServerProcess(dir, port, ...IN_MEMORY).ready();
+    const { dir, port, start } = await serverSite(...IN_MEMORY);
+    await start().ready();
     await send(port, ['EVAL', FILL, '0', randomBytes(4000)], ['SAVE']);
+    const otherPort = reader === 'Coterie' ? await freePort() : (await startRedis(['--dir', dir], REDIS_8)).port;
     if (reader === 'Coterie') await new ServerProcess(dir, otherPort, ...IN_MEMORY).ready();
-    else {
-      const redis = await RedisProcess.startProgram(
-        REDIS_8,
-        '--port',
-        `${otherPort}`,
-        '--bind',
-        '127.0.0.1',
-        '--dir',
-        dir,
-      );
-      onTestFinished(() => redis.stop());
-    }
     expect(await contentsOf(clientOf(otherPort))).toEqual(await contentsOf(clientOf(port)));
     // Redis 8.8.0 would report a negative lag, and later releases reject the file.
     for (const [key, entriesAdded] of Object.entries({ stream: 3000, small: 1 })) {
@@ -114,22 +98,14 @@ describe('A saved file', () => {
     : [['every type', CASES]];
 
   it.each(RUNS)(`is loaded with an element of ${MIB} MiB: %s`, async (_, cases) => {
-    const [dir, [port]] = [temporaryDir(), (await freePorts(1)) as [number]];
+    const { port, start } = await serverSite();
     const big = Buffer.alloc(MIB << 20, randomBytes(1001));
-    const first = await new ServerProcess(dir, port, ...IN_MEMORY).ready();
+    const first = await start(...IN_MEMORY).ready();
     for (const [, write] of cases) for (const request of write(big)) await send(port, request);
     await send(port, ['SAVE']);
     await first.kill();
     // The limits of clients do not apply to the load.
-    await new ServerProcess(
-      dir,
-      port,
-      ...IN_MEMORY,
-      '--output-buffer-limit',
-      '16mb',
-      '--proto-max-bulk-len',
-      '1mb',
-    ).ready();
+    await start(...IN_MEMORY, '--output-buffer-limit', '16mb', '--proto-max-bulk-len', '1mb').ready();
     await send(port, ['CONFIG', 'SET', 'proto-max-bulk-len', '512mb']);
     const client = clientOf(port);
     for (const [type, , [name, ...args]] of cases) {
@@ -140,8 +116,8 @@ describe('A saved file', () => {
   });
 
   it('takes no memory in proportion to a list', async () => {
-    const [dir, [port]] = [temporaryDir(), (await freePorts(1)) as [number]];
-    const { child } = await new ServerProcess(dir, port, ...IN_MEMORY).ready();
+    const { port, start } = await serverSite();
+    const { child } = await start(...IN_MEMORY).ready();
     const items = Array.from({ length: 1024 }, () => randomBytes(4096));
     for (let mib = 0; mib < 128; mib += 4) await send(port, ['RPUSH', 'list', ...items]);
     const peakMib = () => Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'))![1]) / 1024;
@@ -153,25 +129,24 @@ describe('A saved file', () => {
   });
 
   it('replaces what a failed load has left in the shards', async () => {
-    const [dir, [port]] = [temporaryDir(), (await freePorts(1)) as [number]];
-    const dump = join(dir, 'dump.rdb');
-    const first = await new ServerProcess(dir, port, ...IN_MEMORY).ready();
+    const { port, dump, start } = await serverSite();
+    const first = await start(...IN_MEMORY).ready();
     await run(port, 'SET kept 1', 'SAVE');
     const good = readFileSync(dump);
     // The keys of a database are sent before the next one is selected.
     await run(port, 'SELECT 3', 'MSET a 1 b 2 c 3', 'SELECT 4', 'SET d 4', 'SAVE');
     await first.kill();
     writeFileSync(dump, readFileSync(dump).subarray(0, -1));
-    expect((await new ServerProcess(dir, port, '--shards', '2').ended).status).toBe(1);
+    expect((await start('--shards', '2').ended).status).toBe(1);
     writeFileSync(dump, good);
-    await new ServerProcess(dir, port, '--shards', '2').ready();
+    await start('--shards', '2').ready();
     expect(await run(port, 'KEYS *', 'SELECT 3', 'DBSIZE')).toEqual([['kept'], 'OK', 0]);
   });
 
   it('of a resharded cluster is restored into as many shards, which exist before the first key', async () => {
-    const [dir, [port]] = [temporaryDir(), (await freePorts(1)) as [number]];
+    const { dir, port, start } = await serverSite();
     const shards = async () => (await listShards({ host: '127.0.0.1', port }, 0)).shards.map(({ slots }) => slots);
-    const first = await new ServerProcess(dir, port).ready();
+    const first = await start().ready();
     const sets = Array.from({ length: 300 }, (_, i) => `SET k${i} ${i}`);
     await run(port, ...sets, `RPUSH list ${'item '.repeat(5000)}last`, 'COTERIE RESHARD 0 2');
     await send(port, ['FUNCTION', 'LOAD', "#!lua name=lib\nredis.register_function('one', function() return 1 end)"]);
@@ -180,13 +155,7 @@ describe('A saved file', () => {
     await first.kill();
     copyFileSync(join(dir, 'dump.rdb'), join(dir, 'backup'));
     copyFileSync(join(dir, 'backup'), join(dir, 'dump.rdb'));
-    const refused = new ServerProcess(dir, port);
-    await refused.ended;
-    const restored = await new ServerProcess(
-      dir,
-      port,
-      .../--restore [\w-]+/.exec(refused.stderr)![0].split(' '),
-    ).ready();
+    const restored = await start(...(await start().expectRefusal('--restore'))).ready();
     expect(restored.stdout).toMatch(/resharding a strong keyspace[\s\S]*loaded the files/);
     expect(await shards()).toEqual([8192, 8192]);
     expect(await run(port, 'DBSIZE', 'LLEN list', 'FCALL one 1 k1', 'FCALL one 1 k2')).toEqual([301, 5001, 1, 1]);

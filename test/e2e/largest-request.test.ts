@@ -1,9 +1,7 @@
 // @module-tag slow
 // @module-tag heavy
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { runAllSteps } from '../../src/lib/steps.ts';
 import { CheckpointStore } from '../../src/tools/follow/checkpoint-store.ts';
 import { ClusterConnection } from '../../src/tools/follow/cluster-connection.ts';
@@ -13,9 +11,7 @@ import { ValueRestorer } from '../../src/tools/value-restorer.ts';
 import { Meter } from '../../src/types/dataset/meter.ts';
 import { splitIntoChunks } from '../../src/types/json/text/chunks.ts';
 import { coterie } from '../cli/coterie-process.ts';
-import { freePorts } from '../support/free-ports.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
-import { TestCluster, TestNode } from './test-cluster.ts';
+import { ON_DISK, sharedCluster } from './test-cluster.ts';
 
 /** Leaves a node 64 MiB of working memory. */
 const SMALL_CONTAINER = { COTERIE_MEMORY_LIMIT: '192mb' };
@@ -23,34 +19,15 @@ const STRONG = 3;
 const MEGABYTE = 'x'.repeat(1 << 20);
 
 describe('A cluster with little working memory', () => {
-  let cluster: TestCluster;
+  const cluster = sharedCluster(2, ON_DISK, { env: SMALL_CONTAINER });
   let client: Redis;
   let address: { readonly host: string; readonly port: number };
-  let directory: string;
   let backups = 0;
 
   beforeAll(async () => {
-    directory = temporaryDirectory();
-    const [port, otherPort, ...busPorts] = await freePorts(4);
-    const flags = ['--join', busPorts.map(each => `127.0.0.1:${each}`).join(), '--expect-nodes', '2'];
-    const nodeAt = (each: number, i: number) =>
-      new TestNode(
-        `n${i}`,
-        each,
-        busPorts[i]!,
-        [...flags, '--data-dir', join(directory, `${i}/data`)],
-        SMALL_CONTAINER,
-      );
-    cluster = new TestCluster([port!, otherPort!].map(nodeAt));
-    for (const node of cluster.nodes) node.start();
-    await cluster.untilWhole();
     client = cluster.client(0);
     await client.select(STRONG);
-    address = { host: '127.0.0.1', port: port! };
-  });
-  afterAll(async () => {
-    await cluster?.stop();
-    rmSync(directory, { recursive: true, force: true });
+    address = { host: '127.0.0.1', port: cluster.port };
   });
   beforeEach(() => client.flushall());
 

@@ -1,19 +1,18 @@
 // @module-tag heavy
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { untilShards } from './shards-of.ts';
-import { TestCluster } from './test-cluster.ts';
+import { startCluster } from './test-cluster.ts';
 
 it(
   'coterie leave returns once the node can be stopped, and status tells that from stopping members',
   SLOW,
   async () => {
-    const cluster = await TestCluster.start(4, ['--maxmemory-total', '8mb']);
-    onTestFinished(() => cluster.stop());
+    const cluster = await startCluster(4, ['--maxmemory-total', '8mb']);
     const run = (index: number, command: string, ...args: readonly string[]) =>
-      coterie([command, '-p', String(cluster.nodes[index]!.port), ...args]);
+      cluster.nodes[index]!.cli(command, ...args);
     await cluster.client(0, 1).set('k', 'v');
 
     // Each of four nodes holds three quarters of the keys, and each of three would hold all.
@@ -50,9 +49,8 @@ it(
   SLOW,
   async () => {
     const flags = ['--preset', 'redis', '--shards', '5', '--maxmemory', '4mb'];
-    const cluster = await TestCluster.start(5, flags);
-    onTestFinished(() => cluster.stop());
-    const [first, last] = [cluster.nodes[0]!.port, cluster.nodes[4]!.port];
+    const cluster = await startCluster(5, flags);
+    const [first, last] = [cluster.port, cluster.nodes[4]!.port];
     const client = cluster.client(0);
     await untilShards(first, 5);
     // Each node holds three of the five shards, and has no room for a fourth.

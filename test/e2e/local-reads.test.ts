@@ -1,33 +1,18 @@
 // @module-tag heavy
 import { once } from 'node:events';
-import { rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
-import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { SLOW } from '../support/long.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { sharedCluster, withConfig } from './test-cluster.ts';
 
 /** `READONLY` gets a keyspace without leases, which would make its reads local anyway. */
 const KEYSPACES = `keyspaces:
   - { db: 0, name: leased, policy: strong, reads: local }
   - { db: 1, name: confirmed, policy: strong }`;
 
-let directory: string;
-let cluster: TestCluster;
-
-beforeAll(async () => {
-  directory = temporaryDirectory();
-  const config = join(directory, 'coterie.yaml');
-  writeFileSync(config, KEYSPACES);
-  cluster = await TestCluster.start(3, ['--config', config, '--cluster-enabled', 'no']);
-});
-afterAll(async () => {
-  await cluster?.stop();
-  rmSync(directory, { recursive: true });
-});
+const cluster = sharedCluster(3, [withConfig(KEYSPACES), '--cluster-enabled', 'no']);
 
 async function localReadsOf(client: Redis): Promise<number> {
   const group = ((await client.call('COTERIE', 'GROUPS')) as unknown[][])[client.options.db!]!;
@@ -76,7 +61,7 @@ describe.for([
 
   beforeAll(async () => {
     writer = cluster.client(0, db);
-    readers = cluster.nodes.map((_, index) => cluster.client(index, db));
+    readers = cluster.clients(db);
     await Promise.all(readers.map(reader => reader.call(mode)));
   });
   beforeEach(async () => {

@@ -1,41 +1,24 @@
 // @module-tag heavy
 import { availableParallelism } from 'node:os';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { NODES_PER_CPU } from '../../src/cli/local-cluster/cluster-plan.ts';
-import { freePorts } from '../support/free-ports.ts';
 import { isLong, SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { nodesSeenBy, TestCluster, TestNode } from './test-cluster.ts';
+import { nodesSeenBy, sharedCluster, startCluster, type TestCluster, type TestNode } from './test-cluster.ts';
 
 const MANY = isLong ? Math.min(30, (NODES_PER_CPU / 2) * availableParallelism()) : 6;
 const LOGGED = 'another running node is named n2';
 
 /** Three nodes for all tests, which know each other by host name. */
-let cluster: TestCluster;
+const cluster = sharedCluster(3, [], { host: 'localhost' });
 let another: TestNode | undefined;
 
-beforeAll(async () => {
-  cluster = await TestCluster.start(3, [], 'localhost');
-});
-afterAll(() => cluster.stop());
-
-beforeEach(async () => {
-  for (const node of cluster.nodes) if (!node.isRunning) node.start();
-  await cluster.untilWhole();
-});
+beforeEach(async () => void (await cluster.start(cluster.nodes.filter(node => !node.isRunning))));
 afterEach(() => another?.end('SIGKILL'));
 
 /** A second node with the same name, which joins `of` while the first is running. */
 async function second(name: string, of: TestCluster): Promise<TestNode> {
-  const join = of.nodes.map(({ busPort }) => `127.0.0.1:${busPort}`).join(',');
-  const [port, busPort] = (await freePorts(2)) as [number, number];
-  another = new TestNode(name, port, busPort, [
-    '--join',
-    join,
-    '--expect-nodes',
-    String(Math.min(3, of.nodes.length + 1)),
-  ]);
-  another.start();
+  another = await of.addOutsider(name, ['--expect-nodes', String(Math.min(3, of.nodes.length + 1))]);
   return another;
 }
 
@@ -90,16 +73,12 @@ it(
   'A second node under the name of the only member exits with 1 and a reason, and the member keeps running',
   SLOW,
   async () => {
-    const lone = await TestCluster.start(1);
-    try {
-      const newcomer = await second('n1', lone);
-      await until('it exits', () => newcomer.exitCode !== null);
-      expect(newcomer.exitCode).toBe(1);
-      expect(newcomer.output.trimEnd().split('\n').at(-1)).toMatch(/^coterie: another running node is named n1, at /);
-      expect(await lone.client(0).set('k', 'v')).toBe('OK');
-    } finally {
-      await lone.stop();
-    }
+    const lone = await startCluster(1);
+    const newcomer = await second('n1', lone);
+    await until('it exits', () => newcomer.exitCode !== null);
+    expect(newcomer.exitCode).toBe(1);
+    expect(newcomer.output.trimEnd().split('\n').at(-1)).toMatch(/^coterie: another running node is named n1, at /);
+    expect(await lone.client(0).set('k', 'v')).toBe('OK');
   },
 );
 
@@ -143,12 +122,9 @@ describe('Nodes given by name', () => {
 });
 
 describe(`${MANY} nodes`, () => {
-  let many: TestCluster;
-  afterAll(() => many.stop());
-
   it('form one ring, and all notice a kill', SLOW, async () => {
-    many = await TestCluster.start(MANY);
-    const clients = many.nodes.map((_, index) => many.client(index));
+    const many = await startCluster(MANY);
+    const clients = many.clients();
     // CLUSTER SLOTS leaves out a node that is considered dead, as on a busy machine one may be for a moment.
     await until('there is one ring', async () => {
       const rings = await Promise.all(clients.map(client => client.call('CLUSTER', 'SLOTS')));

@@ -1,11 +1,10 @@
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { nodesSeenBy, SMALL_NODE, TestCluster } from './test-cluster.ts';
+import { nodesSeenBy, SMALL_NODE, startCluster } from './test-cluster.ts';
 
 it('A mirror node that was frozen deletes a hash that it has missed', SLOW, async () => {
-  const cluster = await TestCluster.start(3, SMALL_NODE);
-  onTestFinished(() => cluster.stop());
+  const cluster = await startCluster(3, SMALL_NODE);
   const [writer, frozen] = [cluster.client(0, 2), cluster.client(2, 2)];
   // A new node takes no write until its clock has been compared with another's.
   await until('n3 takes writes', async () => (await frozen.set('ready', 1)) === 'OK');

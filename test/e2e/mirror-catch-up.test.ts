@@ -1,12 +1,10 @@
 // @module-tag slow
 // @module-tag heavy
-import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
-import { temporaryDir } from '../cli/server-process.ts';
+import { expect, it } from 'vitest';
 import { peakResidentMibOf } from '../support/resident-memory.ts';
 import { until } from '../support/until.ts';
 import { fill, mirrorStatus } from './mirror-load.ts';
-import { TestCluster } from './test-cluster.ts';
+import { ON_DISK, startCluster, untilConverged } from './test-cluster.ts';
 
 const KEYS = Number(process.env['KEYS'] ?? 30_000);
 const VALUE_BYTES = Number(process.env['VALUE_BYTES'] ?? 8_000);
@@ -16,12 +14,7 @@ const DEADLINE_MS = 1_800_000;
 it('A mirror node catches up within its container, although it is killed and cut off meanwhile', {
   timeout: 2 * DEADLINE_MS,
 }, async () => {
-  const dir = temporaryDir();
-  const cluster = await TestCluster.start(2, name => [
-    ...['--fault-commands', 'yes'],
-    ...(name === 'n2' ? ['--data-dir', join(dir, name)] : []),
-  ]);
-  onTestFinished(() => cluster.stop());
+  const cluster = await startCluster(2, ({ name }) => ['--fault-commands', 'yes', name === 'n2' ? ON_DISK : []]);
   const lagging = cluster.nodes[1]!;
   const [writer, reader] = [cluster.client(0, 2), cluster.client(1, 2)];
   await reader.incrby('hits', 500);
@@ -47,7 +40,7 @@ it('A mirror node catches up within its container, although it is killed and cut
   await until('n2 has caught up', async () => (await reader.dbsize()) === KEYS + 1, DEADLINE_MS, 100);
   const seconds = Math.round((performance.now() - startedMs) / 1000);
   expect([await reader.incr('hits'), await reader.strlen(`key:${KEYS - 1}`)]).toEqual([501, VALUE_BYTES]);
-  await until('the replicas are equal', async () => (await reader.call('COTERIE', 'CONVERGED', 2)) === 0);
+  await untilConverged(reader, 2);
 
   peakMib = Math.max(peakMib, peakResidentMibOf(lagging.pid));
   const { usedMib } = await mirrorStatus(reader);

@@ -1,20 +1,15 @@
 // @module-tag slow
 // @module-tag heavy
 
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { coterie } from '../cli/coterie-process.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { until } from '../support/until.ts';
 import { fill, mirrorStatus } from './mirror-load.ts';
-import { TestCluster } from './test-cluster.ts';
+import { ON_DISK, startCluster, type TestCluster } from './test-cluster.ts';
 
 /** Nearly as many as a replica merges without a catch-up. */
 const KEYS = 120_000;
 
-let directory: string;
 let cluster: TestCluster;
 let writer: Redis;
 let reader: Redis;
@@ -35,16 +30,11 @@ async function connectedClients(length: number): Promise<Redis[]> {
 
 describe('A node that is merging a mirror delta', () => {
   beforeEach(async () => {
-    directory = temporaryDirectory();
-    cluster = await TestCluster.start(2, name => ['--fault-commands', 'yes', '--data-dir', join(directory, name)]);
+    cluster = await startCluster(2, ['--fault-commands', 'yes', ON_DISK]);
     [writer, reader] = [cluster.client(0, 2), cluster.client(1, 2)];
     await until('n2 serves the keyspace', async () => (await reader.dbsize()) === 0);
     await writer.call('COTERIE', 'NODE', 'DOWN', 'n2');
     await fill(writer, KEYS, 1);
-  });
-  afterEach(async () => {
-    await cluster.stop();
-    rmSync(directory, { recursive: true, force: true });
   });
 
   it('responds, shows the delta only as a whole, and releases clients that disconnect', async () => {
@@ -65,7 +55,7 @@ describe('A node that is merging a mirror delta', () => {
     await beginMerge();
     const backup = String(await reader.call('COTERIE', 'BACKUP', 'merging'));
     await reader.flushdb();
-    const restored = await coterie(['restore', '-p', String(cluster.nodes[1]!.port), '--from', backup]);
+    const restored = await cluster.nodes[1]!.cli('restore', '--from', backup);
     expect(restored).toMatchObject({ status: 0 });
     expect([0, KEYS]).toContain(await reader.dbsize());
   });

@@ -1,20 +1,13 @@
 // @module-tag slow
 import { createClient } from 'redis';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { run } from '../cli/server-process.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { sharedCluster } from './test-cluster.ts';
 
-let cluster: TestCluster;
-let port: number;
-beforeAll(async () => {
-  cluster = await TestCluster.start(1);
-  port = cluster.nodes[0]!.port;
-});
-afterAll(() => cluster.stop());
-
+const cluster = sharedCluster(1);
 async function connect(options: { emitInvalidate?: true; username?: string; password?: string } = {}) {
-  const client = createClient({ ...options, url: `redis://127.0.0.1:${port}/3`, RESP: 3 });
+  const client = createClient({ ...options, url: `redis://127.0.0.1:${cluster.port}/3`, RESP: 3 });
   onTestFinished(() => client.destroy());
   return client.connect();
 }
@@ -36,7 +29,7 @@ it('a change to a large document is published, invalidates a cache, and aborts a
 });
 
 it('permissions apply by category, and to every key', async () => {
-  await run(port, 'ACL SETUSER u on >p ~a* +@json +@connection');
+  await run(cluster.port, 'ACL SETUSER u on >p ~a* +@json +@connection');
   const user = await connect({ username: 'u', password: 'p' });
   const setAll = (...keys: string[]) => user.json.mSet(keys.map(key => ({ key, path: '$', value: 1 })));
   expect(await setAll('a1', 'a2')).toBe('OK');

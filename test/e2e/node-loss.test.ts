@@ -1,9 +1,9 @@
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { isLong, SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { forEachKey } from './for-each-key.ts';
-import { TestCluster } from './test-cluster.ts';
+import { sharedCluster } from './test-cluster.ts';
 
 const KEYS = Array.from({ length: 500 }, (_, i) => `quorum:${i}`);
 
@@ -18,12 +18,7 @@ async function writeAll(client: Redis, round: string): Promise<void> {
 }
 
 describe('keyspace 1 when nodes are lost one after another', () => {
-  let cluster: TestCluster;
-
-  beforeAll(async () => {
-    cluster = await TestCluster.start(3);
-  });
-  afterAll(() => cluster.stop());
+  const cluster = sharedCluster(3);
 
   it.each(isLong ? [0, 1, 2] : [0])(
     'node %i is killed: every acknowledged key reads back, writes continue, and it rebuilds after an empty restart',
@@ -39,17 +34,14 @@ describe('keyspace 1 when nodes are lost one after another', () => {
       expect(await wrongKeys(client, round)).toEqual([]);
       expect(await wrongKeys(cluster.client(other, 1), round)).toEqual([]);
 
-      cluster.nodes[lost]!.start();
-      await cluster.untilWhole();
+      await cluster.start([cluster.nodes[lost]!]);
       expect(await cluster.client(lost, 1).dbsize()).toBeGreaterThanOrEqual(KEYS.length);
     },
   );
 
   it('a node that was rebuilt from empty keeps the cluster available when another is killed', SLOW, async () => {
     await writeAll(cluster.client(0, 1), 'last');
-    await cluster.nodes[1]!.end('SIGKILL');
-    cluster.nodes[1]!.start();
-    await cluster.untilWhole();
+    await cluster.restart('SIGKILL', [cluster.nodes[1]!]);
     await cluster.nodes[2]!.end('SIGKILL');
     expect(await wrongKeys(cluster.client(1, 1), 'last')).toEqual([]);
     expect(await wrongKeys(cluster.client(0, 1), 'last')).toEqual([]);

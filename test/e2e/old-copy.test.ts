@@ -1,19 +1,16 @@
 // @module-tag heavy
 import { cpSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { it, onTestFinished } from 'vitest';
-import { temporaryDir } from '../cli/server-process.ts';
+import { it } from 'vitest';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { ON_DISK, startCluster } from './test-cluster.ts';
 
 const DATABASES = [0, 1, 2, 3];
 
 it('A node that starts from an old copy of its directory sets it aside and rebuilds', SLOW, async () => {
-  const dir = temporaryDir();
-  const cluster = await TestCluster.start(3, name => ['--data-dir', join(dir, name)]);
-  onTestFinished(() => cluster.stop());
-  const [node, own, copy] = [cluster.nodes[2]!, join(dir, 'n3'), join(dir, 'copy')];
+  const cluster = await startCluster(3, ON_DISK);
+  const [node, own, copy] = [cluster.nodes[2]!, cluster.nodes[2]!.dir, join(cluster.directory, 'copy')];
   const inAll = async (index: number, reply: unknown, command: string, ...args: string[]): Promise<void> => {
     for (const client of DATABASES.map(db => cluster.client(index, db)))
       await until(`${command} ${args} gives ${reply}`, async () => (await client.call(command, ...args)) === reply);
@@ -21,8 +18,7 @@ it('A node that starts from an old copy of its directory sets it aside and rebui
   await inAll(2, 'OK', 'SET', 'deleted', 'v');
   await node.end('SIGTERM');
   cpSync(own, copy, { recursive: true });
-  node.start();
-  await cluster.untilWhole();
+  await cluster.start([node]);
   await inAll(2, 0, 'DEL', 'deleted');
   await inAll(2, 'OK', 'SET', 'later', 'v');
   await node.end('SIGTERM');

@@ -1,15 +1,13 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { coterie } from '../cli/coterie-process.ts';
+import { describe, expect, it } from 'vitest';
+import { temporaryDir } from '../cli/server-process.ts';
 import { SLOW } from '../support/long.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { COMMON, type Command, ONLY_IN_LOG, PAYLOADS, SCRIPT, STRONG } from './keys-of-0.3.0.ts';
-import { TestCluster } from './test-cluster.ts';
+import { startCluster, type TestCluster } from './test-cluster.ts';
 
 /** Some look like hashes and lists of later versions. */
 const STRINGS: Readonly<Record<string, string>> = {
@@ -25,19 +23,11 @@ const STRINGS: Readonly<Record<string, string>> = {
 };
 const EXPIRES_AT_MS = 4_102_444_800_000;
 
-let directory: string;
-let cluster: TestCluster | undefined;
-beforeEach(() => {
-  directory = temporaryDirectory();
-});
-afterEach(async () => {
-  await cluster?.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
-
 /** Unpacks the data directory and a backup of one node, as that version (commit 466073c, e1e7a1d or 6f37195) has left them. */
-function unpack(version: '0.1.0' | '0.2.0' | '0.3.0'): void {
+function unpack(version: '0.1.0' | '0.2.0' | '0.3.0'): { data: string; backup: string } {
+  const directory = temporaryDir();
   execFileSync('tar', ['-xzf', join(import.meta.dirname, `version-${version}.tar.gz`), '-C', directory]);
+  return { data: join(directory, 'data'), backup: join(directory, 'backup') };
 }
 
 async function expectStrings(client: Redis): Promise<void> {
@@ -52,23 +42,19 @@ async function expectStrings(client: Redis): Promise<void> {
 }
 
 it('a node opens the data directory of 0.1.0, and gains the keyspaces that were added later', SLOW, async () => {
-  unpack('0.1.0');
-  cluster = await TestCluster.start(1, ['--data-dir', join(directory, 'data')]);
+  const cluster = await startCluster(1, ['--data-dir', unpack('0.1.0').data]);
   for (const db of [0, 1]) await expectStrings(cluster.client(0, db));
   expect(await cluster.client(0).call('COTERIE', 'GROUPS', 'BOOTSTRAP', '3')).toBe('OK');
   for (const db of [0, 1, 2, 3]) expect(await cluster.client(0, db).hset('hash', 'field', 'value')).toBe(1);
 });
 
 it('a node opens the data directory of 0.2.0, and adds collections to it', SLOW, async () => {
-  unpack('0.2.0');
-  const options = ['--data-dir', join(directory, 'data')];
-  cluster = await TestCluster.start(1, options);
+  const cluster = await startCluster(1, ['--data-dir', unpack('0.2.0').data]);
   await expectStrings(cluster.client(0, 3));
   expect(await cluster.client(0, 1).get('quorum')).toBe('yes');
   expect(await cluster.client(0).get('eventual')).toBe('yes');
   await cluster.client(0, 3).rpush('list', 'a', 'b');
-  await cluster.stop();
-  cluster = await TestCluster.start(1, options);
+  await cluster.restart('SIGKILL');
   expect(await cluster.client(0, 3).lrange('list', 0, -1)).toEqual(['a', 'b']);
   await cluster.client(0, 3).del('list');
   await expectStrings(cluster.client(0, 3));
@@ -78,11 +64,8 @@ it.each([
   ['0.1.0', 1, 'quorum'],
   ['0.2.0', 3, 'strong'],
 ] as const)('a backup of %s is restored', SLOW, async (version, db, name) => {
-  unpack(version);
-  cluster = await TestCluster.start(1);
-  const port = String(cluster.nodes[0]!.port);
-  const { status, stdout, stderr } = await coterie(['restore', '-p', port, '--from', join(directory, 'backup')]);
-  expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
+  const cluster = await startCluster(1);
+  const stdout = await cluster.restore(unpack(version).backup);
   expect(stdout).toContain(`keyspace ${db} (${name}): ${Object.keys(STRINGS).length} keys\n`);
   await expectStrings(cluster.client(0, db));
 });
@@ -111,8 +94,7 @@ describe('of version 0.3.0', () => {
 
   /** Compares all databases with those of a new node that gets the same commands. */
   async function expectKeys(actual: TestCluster): Promise<void> {
-    const twin = await TestCluster.start(1);
-    onTestFinished(() => twin.stop());
+    const twin = await startCluster(1);
     for (const db of DATABASES) {
       const [client, expected] = [actual.client(0, db), twin.client(0, db)];
       for (const each of [client, expected])
@@ -135,9 +117,7 @@ describe('of version 0.3.0', () => {
     'a data directory opens whole after a crash, and damaged stream entries have an error for their fields',
     SLOW,
     async () => {
-      unpack('0.3.0');
-      const options = ['--data-dir', join(directory, 'data')];
-      cluster = await TestCluster.start(1, options);
+      const cluster = await startCluster(1, ['--data-dir', unpack('0.3.0').data]);
       await expectKeys(cluster);
       const client = cluster.client(0, 3);
       expect(await client.script('EXISTS', createHash('sha1').update(SCRIPT).digest('hex'))).toEqual([1]);
@@ -154,10 +134,9 @@ describe('of version 0.3.0', () => {
       ]);
       expect(await client.xdel('damaged', '2-0', '3-0', '4-0')).toBe(3);
       expect(cluster.nodes[0]!.output).not.toMatch(/"level":"(?:warn|error|fatal)"/);
-      await cluster.stop();
 
       // The log now has entries of both versions.
-      cluster = await TestCluster.start(1, options);
+      await cluster.restart('SIGKILL');
       await expectKeys(cluster);
       expect(await cluster.client(0, 3).xrange('damaged', '-', '+')).toEqual([entry(1), entry(5)]);
       const ann = cluster.client(0);
@@ -167,10 +146,8 @@ describe('of version 0.3.0', () => {
   );
 
   it('a backup is restored except for its damaged stream entries, which are reported', SLOW, async () => {
-    unpack('0.3.0');
-    cluster = await TestCluster.start(1);
-    const port = String(cluster.nodes[0]!.port);
-    const { status, stderr } = await coterie(['restore', '-p', port, '--from', join(directory, 'backup')]);
+    const cluster = await startCluster(1);
+    const { status, stderr } = await cluster.cli('restore', '--from', unpack('0.3.0').backup);
     expect({ status, stderr }).toEqual({
       status: 1,
       stderr: 'coterie: not restored: 3 damaged stream entries, such as "damaged 2-0"\n',

@@ -1,25 +1,20 @@
 import { once } from 'node:events';
-import { connect, type Socket } from 'node:net';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
+import type { Redis } from 'ioredis';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { infoField, sendRaw } from '../support/clients.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { sharedCluster, startCluster } from './test-cluster.ts';
 
 /** Sends bytes and collects the replies until the peer closes or `enough` returns true. */
 async function exchange(port: number, bytes: Buffer | string, enough: (reply: string) => boolean): Promise<string> {
-  const socket = connect(port, '127.0.0.1');
-  socket.on('error', () => {});
   let reply = '';
-  let isClosed = false;
-  socket.on('data', chunk => {
+  const socket = sendRaw(port, bytes).on('data', chunk => {
     reply += chunk.toString('latin1');
   });
-  socket.on('close', () => {
-    isClosed = true;
-  });
-  await once(socket, 'connect');
-  socket.write(bytes);
-  await until(`an answer, so far ${JSON.stringify(reply.slice(0, 80))}`, () => isClosed || enough(reply));
+  await until(`an answer, so far ${JSON.stringify(reply.slice(0, 80))}`, () => socket.closed || enough(reply));
   socket.destroy();
   return reply;
 }
@@ -27,14 +22,12 @@ async function exchange(port: number, bytes: Buffer | string, enough: (reply: st
 const closes = (): boolean => false;
 
 describe('a node with misbehaving clients', () => {
-  let cluster: TestCluster;
+  const cluster = sharedCluster(1);
   let port: number;
 
-  beforeAll(async () => {
-    cluster = await TestCluster.start(1);
-    port = cluster.nodes[0]!.port;
+  beforeAll(() => {
+    port = cluster.port;
   });
-  afterAll(() => cluster.stop());
 
   it('a protocol error gets Redis’s error text, and closes only that connection', async () => {
     const bystander = cluster.client(0);
@@ -61,13 +54,10 @@ describe('a node with misbehaving clients', () => {
 
   it('a connection is closed after QUIT or an error even if the client keeps its side open, and what follows is not kept', async () => {
     for (const last of ['QUIT\r\n', '*1\r\n$abc\r\n']) {
-      const socket = await connected(port);
-      socket.resume();
+      const socket = sendRaw(port, last).resume();
       const closed = new Promise(resolve => socket.once('close', resolve));
-      socket.write(last);
       socket.write(Buffer.alloc(8 * 1024 * 1024, 'x'));
       await closed;
-      socket.destroy();
     }
     const lines = String(await cluster.client(0).call('CLIENT', 'LIST'))
       .trim()
@@ -105,14 +95,7 @@ describe('a node with misbehaving clients', () => {
   });
 
   it('a client that half-closes after a pipeline gets every reply', async () => {
-    const socket = connect(port, '127.0.0.1');
-    let reply = '';
-    socket.on('data', chunk => {
-      reply += chunk;
-    });
-    socket.end('SET half closed\r\n'.repeat(1000));
-    await once(socket, 'close');
-    expect(reply).toBe('+OK\r\n'.repeat(1000));
+    expect(await text(sendRaw(port, 'SET half closed\r\n'.repeat(1000)).end())).toBe('+OK\r\n'.repeat(1000));
   });
 
   it('garbage on either port closes that connection only', async () => {
@@ -128,13 +111,10 @@ describe('a node with misbehaving clients', () => {
     const client = cluster.client(0);
     await client.set('megabyte', value);
     const before = await residentBytes(client);
-    const deaf = await connected(port);
-    deaf.pause();
-    deaf.write('GET megabyte\r\n'.repeat(2000));
+    sendRaw(port, 'GET megabyte\r\n'.repeat(2000));
     await until('the deaf client’s commands are held back', () => isHoldingBack(client));
     for (let i = 0; i < 200; i++) await client.get('megabyte');
     expect((await residentBytes(client)) - before).toBeLessThan(400 * 1024 * 1024);
-    deaf.destroy();
   });
 
   it('a key with an expiry is gone when its time has come', async () => {
@@ -147,21 +127,18 @@ describe('a node with misbehaving clients', () => {
   });
 
   it('SHUTDOWN stops the node as SIGTERM does', SLOW, async () => {
-    const ended = await TestCluster.start(1);
+    const ended = await startCluster(1);
     const node = ended.nodes[0]!;
     expect(await exchange(node.port, 'SET k v\r\nSHUTDOWN\r\nPING\r\n', closes)).toBe('+OK\r\n');
     await until('it has ended', () => !node.isRunning);
     expect([node.exitCode, node.output]).toEqual([0, expect.stringContaining('SHUTDOWN')]);
-    await ended.stop();
   });
 
   it('SIGTERM sends all replies to executed commands, executes nothing more, and exits 0', SLOW, async () => {
-    const drained = await TestCluster.start(1);
+    const drained = await startCluster(1);
     const client = drained.client(0);
     await client.set('large', 'x'.repeat(1 << 20));
-    const slow = await connected(drained.nodes[0]!.port);
-    slow.pause();
-    slow.write('GET large\r\n'.repeat(50));
+    const slow = sendRaw(drained.port, 'GET large\r\n'.repeat(50));
     await until('most of what was asked waits in the node', () => isHoldingBack(client));
     const ended = drained.nodes[0]!.end('SIGTERM');
     let bytes = 0;
@@ -173,7 +150,6 @@ describe('a node with misbehaving clients', () => {
     const replyBytes = '$1048576\r\n'.length + (1 << 20) + '\r\n'.length;
     expect([bytes % replyBytes, bytes > 0, bytes < 50 * replyBytes]).toEqual([0, true, true]);
     expect(await ended).toBe(0);
-    await drained.stop();
   });
 });
 
@@ -182,13 +158,4 @@ async function isHoldingBack(client: { call(...args: string[]): Promise<unknown>
   return / qbuf=[1-9]/.test(String(await client.call('CLIENT', 'LIST')));
 }
 
-async function connected(port: number): Promise<Socket> {
-  const socket = connect(port, '127.0.0.1');
-  socket.on('error', () => {});
-  await once(socket, 'connect');
-  return socket;
-}
-
-async function residentBytes(client: { info(section: string): Promise<string> }): Promise<number> {
-  return Number(/used_memory_rss:(\d+)/.exec(await client.info('memory'))![1]);
-}
+const residentBytes = async (client: Redis): Promise<number> => Number(await infoField(client, 'used_memory_rss'));

@@ -1,33 +1,27 @@
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { sendRaw } from '../support/clients.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { sharedCluster } from './test-cluster.ts';
 
 describe('Through a real socket', () => {
-  let cluster: TestCluster;
+  // A node that waited for its blocked clients would outlast the test's timeout.
+  const cluster = sharedCluster(1, ['--shutdown-timeout', '10m']);
   let client: Redis;
 
-  beforeAll(async () => {
-    // A node that waited for its blocked clients would outlast the test's timeout.
-    cluster = await TestCluster.start(1, ['--shutdown-timeout', '10m']);
+  beforeAll(() => {
     client = cluster.client(0, 3);
   });
-
-  afterAll(() => cluster?.stop());
 
   const untilBlocked = (count: number): Promise<void> =>
     until(`${count} clients are blocked`, async () =>
       (await client.info('clients')).includes(`blocked_clients:${count}\r`),
     );
 
-  function send(commands: string): Socket {
-    const socket = connect({ port: cluster.nodes[0]!.port, host: '127.0.0.1', allowHalfOpen: true });
-    socket.on('error', () => {}).write(`SELECT 3\r\n${commands}`);
-    return socket;
-  }
+  const send = (commands: string): Socket => sendRaw(cluster.port, `SELECT 3\r\n${commands}`, true);
 
   const LEAVING: Record<string, (socket: Socket) => void> = {
     closes: socket => socket.end(),
@@ -42,7 +36,6 @@ describe('Through a real socket', () => {
     await untilBlocked(0);
     await client.lpush('jobs', 'job');
     expect(await client.brpop('jobs', 0)).toEqual(['jobs', 'job']);
-    worker.destroy();
   });
 
   it('a client that half-closes gets its replies up to the command that would block', async () => {
@@ -78,10 +71,9 @@ describe('Through a real socket', () => {
     // The command on two slots keeps a `MULTI` from running all increments as one transaction.
     const round = `DEL copy\r\nZDIFFSTORE copy 1 source\r\nINCR ${progress}\r\nEXISTS copy ${progress}\r\n`;
     const seen = new Set<number>();
-    const socket = send(`SELECT 2\r\n${before}${round.repeat(rounds)}${after}`).resume();
+    send(`SELECT 2\r\n${before}${round.repeat(rounds)}${after}`).resume();
     while (!seen.has(rounds)) seen.add(Number(await other.get(progress)));
     expect([...seen].some(count => count > 0 && count < rounds)).toBe(true);
-    socket.destroy();
   });
 
   it('a node that stops closes the connection of a blocked client at once, without a reply', async () => {

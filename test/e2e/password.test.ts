@@ -1,45 +1,27 @@
-import { once } from 'node:events';
-import { connect } from 'node:net';
-import { Redis } from 'ioredis';
+import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { freePorts } from '../support/free-ports.ts';
+import { sendRaw } from '../support/clients.ts';
 import { SLOW } from '../support/long.ts';
-import { until } from '../support/until.ts';
-import { TestNode } from './test-cluster.ts';
+import { retried, until } from '../support/until.ts';
+import { TestCluster, type TestNode } from './test-cluster.ts';
 
 const PASSWORD = 'open sesame';
 
 /** Everything the node sends in reply to these bytes until it closes the connection. */
-async function repliesTo(port: number, bytes: string): Promise<string> {
-  const socket = connect(port, '127.0.0.1');
-  let reply = '';
-  socket.on('data', chunk => {
-    reply += chunk;
-  });
-  socket.write(bytes);
-  await once(socket, 'close');
-  return reply;
-}
+const repliesTo = (port: number, bytes: string): Promise<string> => text(sendRaw(port, bytes));
 
 describe('a node with a password', () => {
+  const cluster = new TestCluster();
   let node: TestNode;
 
   beforeAll(async () => {
-    const [port, busPort] = (await freePorts(2)) as [number, number];
-    node = new TestNode('locked', port, busPort, ['--auth-timeout', '10m'], { COTERIE_PASSWORD: PASSWORD });
+    await cluster.create(1, ['--auth-timeout', '10m'], { env: { COTERIE_PASSWORD: PASSWORD } });
+    node = cluster.nodes[0]!;
     node.start();
-    await until('the node answers', async () => {
-      const client = new Redis(port, { password: PASSWORD, lazyConnect: true, retryStrategy: () => null });
-      client.on('error', () => {});
-      try {
-        await client.connect();
-        return (await client.set('k', 'v')) === 'OK';
-      } finally {
-        client.disconnect();
-      }
-    });
+    const client = node.connect(0, { password: PASSWORD });
+    await retried(() => client.set('k', 'v')).finally(() => client.disconnect());
   });
-  afterAll(() => node.end('SIGKILL'));
+  afterAll(() => cluster.close());
 
   it('serves only the commands needed to authenticate', async () => {
     expect(await repliesTo(node.port, 'GET k\r\nAUTH wrong\r\nAUTH open\\ sesame\r\nQUIT\r\n')).toBe(

@@ -1,13 +1,10 @@
 // @module-tag slow
 
-import { rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { Redis } from 'ioredis';
-import { afterEach, describe, expect, it } from 'vitest';
+import type { Redis } from 'ioredis';
+import { describe, expect, it } from 'vitest';
 import { isLong } from '../support/long.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
-import { until } from '../support/until.ts';
-import { nodesSeenBy, TestCluster, type TestNode } from './test-cluster.ts';
+import { retried, until } from '../support/until.ts';
+import { nodesSeenBy, ON_DISK, startCluster, type TestCluster, type TestNode, withConfig } from './test-cluster.ts';
 
 /** The full test has 50 rounds; CI runs fewer. */
 const ROUNDS = Number(process.env['DURABILITY_ROUNDS'] ?? (isLong ? 3 : 2));
@@ -48,8 +45,8 @@ class Writer {
   }
 
   /** Writes until the node is gone. */
-  async run(port: number, onWrite: () => void): Promise<void> {
-    const client = clientOf(port, this.db);
+  async run(node: TestNode, onWrite: () => void): Promise<void> {
+    const client = clientOf(node, this.db);
     const keys = [...this.writes.keys()];
     for (let isUp = true; isUp;) {
       const n = this.#count++;
@@ -74,7 +71,8 @@ class Writer {
     // One replica has acknowledged it, and the queried one may not have it yet.
     if (this.db === EVENTUAL_DB) await client.call('COTERIE', 'CONSISTENCY', 'READ', 'ALL');
     for (const [key, writes] of this.writes) {
-      const found = await readBack(client, key);
+      // On a busy machine too few replicas may respond in time, which is not data loss.
+      const found = await retried(() => client.get(key));
       const at = writes.findLastIndex(({ value }) => value === found);
       const least = writes.findLastIndex(({ ackedMs }) => ackedMs !== undefined && ackedMs < beforeMs);
       if (at < least) lost.push(`${key} in db ${this.db} is ${found} and was ${writes[least]!.value}`);
@@ -85,28 +83,14 @@ class Writer {
   }
 }
 
-function clientOf(port: number, db: number): Redis {
-  const client = new Redis(port, '127.0.0.1', { db, maxRetriesPerRequest: 0, retryStrategy: () => null });
-  client.on('error', () => {});
-  return client;
-}
-
-/** Retries if too few replicas respond in time: on a busy machine that is not data loss. */
-async function readBack(client: Redis, key: string): Promise<string | null> {
-  let found: string | null = null;
-  await until(`${key} is read`, async () => {
-    found = await client.get(key);
-    return true;
-  });
-  return found;
-}
+const clientOf = (node: TestNode, db: number): Redis => node.connect(db, { retryStrategy: () => null });
 
 /** Waits until each node has flushed twice, so that one flush has begun and ended meanwhile. */
 async function untilFlushed({ nodes }: TestCluster): Promise<void> {
-  const watch = async ({ name, port }: TestNode): Promise<void> => {
-    const client = clientOf(port, BATCHED_DB);
+  const watch = async (node: TestNode): Promise<void> => {
+    const client = clientOf(node, BATCHED_DB);
     const times = new Set<number>();
-    await until(`${name} has flushed twice`, async () => times.add(await client.lastsave()).size > 2);
+    await until(`${node.name} has flushed twice`, async () => times.add(await client.lastsave()).size > 2);
     client.disconnect();
   };
   await Promise.all(nodes.map(watch));
@@ -120,37 +104,25 @@ async function theRingCanChange(cluster: TestCluster): Promise<void> {
 }
 
 describe('a power cut', () => {
-  let cluster: TestCluster | undefined;
-  let directory: string;
-
-  afterEach(async () => {
-    await cluster?.stop();
-    rmSync(directory, { recursive: true, force: true });
-  });
-
   it.each(isLong ? [3, 1] : [3])(
     `of %i nodes keeps every write acknowledged under sync, and under batched those before the last flush, ${ROUNDS} times`,
     async count => {
-      directory = temporaryDirectory();
-      const config = join(directory, 'coterie.yaml');
-      writeFileSync(config, CONFIG);
-      cluster = await TestCluster.start(count, name => ['--config', config, '--data-dir', join(directory, name)]);
+      const cluster = await startCluster(count, [withConfig(CONFIG), ON_DISK]);
       const { nodes } = cluster;
       const dbs = [...SYNC_DBS, BATCHED_DB];
       const writers = dbs.flatMap(db => Array.from({ length: WRITERS }, (_, i) => new Writer(`writer ${db}.${i}`, db)));
       for (let round = 1; round <= ROUNDS; round++) {
         let left = WRITES_OF_A_ROUND;
         const { promise: enough, resolve } = Promise.withResolvers<void>();
-        const running = writers.map((writer, i) => writer.run(nodes[i % count]!.port, () => --left === 0 && resolve()));
+        const running = writers.map((writer, i) => writer.run(nodes[i % count]!, () => --left === 0 && resolve()));
         await enough;
         const flushedMs = performance.now();
         await untilFlushed(cluster);
         await Promise.all(nodes.map(node => node.end('SIGKILL')));
         await Promise.all(running);
-        for (const node of nodes) node.start();
-        await cluster.untilWhole();
+        await cluster.start();
         for (const writer of writers) {
-          const client = clientOf(nodes[round % count]!.port, writer.db);
+          const client = clientOf(nodes[round % count]!, writer.db);
           const beforeMs = writer.db === BATCHED_DB ? flushedMs : Number.POSITIVE_INFINITY;
           expect(await writer.lost(client, beforeMs), `round ${round}`).toEqual([]);
           client.disconnect();

@@ -1,7 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { type NodeSettings, startNode } from '../../src/index.ts';
-import { run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
-import { freePorts } from '../support/free-ports.ts';
+import { run, serverSites, temporaryDir } from '../cli/server-process.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 
@@ -33,20 +32,18 @@ describe.each([
 });
 
 it('With preset redis, clients of the other nodes get no error when the leader is killed', async () => {
-  const ports = await freePorts(6);
-  const join = ports.slice(3).map(port => `127.0.0.1:${port}`);
-  const argsOf = (i: number) => ['--name', `n${i}`, '--bus-port', `${ports[3 + i]}`, '--join', ...join];
-  const nodes = [0, 1, 2].map(i => new ServerProcess(temporaryDir(), ports[i]!, ...argsOf(i)));
-  await Promise.all(nodes.map(node => node.ready()));
+  const sites = await serverSites();
+  const ports = sites.map(({ port }) => port);
+  const nodes = await Promise.all(sites.map(site => site.start().ready()));
   await run(ports[0]!, 'SET n 0');
   const [[group]] = (await run(ports[0]!, 'COTERIE GROUPS')) as [[string[]]];
-  const leader = Number(group[group.indexOf('leader') + 1]!.slice(1));
+  const leader = Number(group[group.indexOf('leader') + 1]!.slice(1)) - 1;
   const replies: unknown[] = [];
   let total = Number.POSITIVE_INFINITY;
   const work = async (port: number): Promise<void> => {
     while (replies.length < total) replies.push(...(await run(port, 'INCR n', 'STRLEN n', 'INCR n')));
   };
-  const others = ports.slice(0, 3).filter((_, i) => i !== leader);
+  const others = ports.filter((_, i) => i !== leader);
   const workers = Promise.all([...others, ...others, ...others].map(work));
   await until('the clients are busy', () => replies.length > 100);
   await nodes[leader]!.kill();

@@ -1,11 +1,8 @@
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
-import { Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Redis } from 'ioredis';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { isLong } from '../support/long.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
-import { SHORT_TIMEOUT, SMALL_NODE, TestCluster, type TestNode } from './test-cluster.ts';
+import { ON_DISK, SHORT_TIMEOUT, SMALL_NODE, sharedCluster, type TestCluster } from './test-cluster.ts';
 
 const PRODUCERS = 10;
 const CONSUMERS = 10;
@@ -47,10 +44,7 @@ class Worker {
 
   #connect(): Redis {
     this.#node = (this.#node + 1) % 3;
-    const { port } = this.#cluster.nodes[this.#node]!;
-    const client = new Redis(port, '127.0.0.1', { db: 3, maxRetriesPerRequest: 0, retryStrategy: () => null });
-    client.on('error', () => {});
-    return client;
+    return this.#cluster.nodes[this.#node]!.connect(3, { retryStrategy: () => null });
   }
 
   async close(): Promise<void> {
@@ -59,35 +53,11 @@ class Worker {
   }
 }
 
-async function leaderOf(cluster: TestCluster): Promise<TestNode> {
-  const client = cluster.client(0, 3);
-  let leader: TestNode | undefined;
-  await until('there is a leader', async () => {
-    const [group] = (await client.call('COTERIE', 'GROUPS')) as [string[]];
-    leader = cluster.nodes.find(({ name }) => name === group[group.indexOf('leader') + 1]);
-    return leader !== undefined;
-  });
-  return leader!;
-}
-
 describe('a queue on three nodes with disks', () => {
-  let directory: string;
-  let cluster: TestCluster;
+  const cluster = sharedCluster(3, [SHORT_TIMEOUT, SMALL_NODE, ON_DISK]);
 
   beforeAll(async () => {
-    directory = temporaryDirectory();
-    cluster = await TestCluster.start(3, name => [
-      ...SHORT_TIMEOUT,
-      ...SMALL_NODE,
-      '--data-dir',
-      join(directory, name),
-    ]);
     await until('it has a leader', async () => (await cluster.client(0, 3).set('ready', '1')) === 'OK');
-  });
-
-  afterAll(async () => {
-    await cluster?.stop();
-    rmSync(directory, { recursive: true, force: true });
   });
 
   it(`loses no job and does none twice when ${isLong ? 'each node' : 'the leader'} is killed`, async () => {
@@ -134,12 +104,11 @@ describe('a queue on three nodes with disks', () => {
       const before = done.length;
       await until('jobs are done', () => done.length > before + 200);
     };
-    for (const node of isLong ? cluster.nodes : [await leaderOf(cluster)]) {
+    for (const node of isLong ? cluster.nodes : (await cluster.leaderFirst()).slice(0, 1)) {
       await untilBusy();
       await node.end('SIGKILL');
       await untilBusy();
-      node.start();
-      await cluster.untilWhole();
+      await cluster.start([node]);
     }
     isOver = true;
     await Promise.all([...producers, ...consumers]);

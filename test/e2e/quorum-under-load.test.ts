@@ -1,14 +1,9 @@
 // @module-tag slow
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { TestCluster } from './test-cluster.ts';
+import { describe, expect, it } from 'vitest';
+import { sharedCluster } from './test-cluster.ts';
 
 describe('Database 1 of three nodes', () => {
-  let cluster: TestCluster;
-
-  beforeAll(async () => {
-    cluster = await TestCluster.start(3, ['--fault-commands', 'yes']);
-  });
-  afterAll(() => cluster.stop());
+  const cluster = sharedCluster(3, ['--fault-commands', 'yes']);
 
   const clients = (count: number) => Array.from({ length: count }, (_, i) => cluster.client(i % 3, 1));
   const times = <T>(count: number, each: (index: number) => Promise<T>): Promise<T[]> =>

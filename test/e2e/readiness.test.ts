@@ -1,18 +1,12 @@
 // @module-tag slow
 
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { ON_DISK, startCluster } from './test-cluster.ts';
 
 it('after a power cut that one of three nodes does not survive, the others serve clients and still lack data', async () => {
-  const folder = temporaryDirectory();
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const cluster = await TestCluster.start(3, name => ['--data-dir', join(folder, name)]);
-  onTestFinished(() => cluster.stop());
+  const cluster = await startCluster(3, ON_DISK);
   await Promise.all(cluster.nodes.map(node => node.end('SIGKILL')));
 
   const survivors = cluster.nodes.slice(0, 2);

@@ -1,25 +1,17 @@
 // @module-tag slow
 
-import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
-import { coterie } from '../cli/coterie-process.ts';
+import { expect, it } from 'vitest';
 import { run } from '../cli/server-process.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { untilShards } from './shards-of.ts';
-import { TestCluster, type TestNode } from './test-cluster.ts';
+import { ON_DISK, PRESET, startCluster, type TestNode } from './test-cluster.ts';
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key${i}`);
 
 it('writes that a forced recovery gives up can be restored from what a returning node sets aside', async () => {
-  const directory = temporaryDirectory();
-  const flags = (name: string) => ['--preset', 'redis', '--shards', '2', '--data-dir', join(directory, name)];
-  const cluster = await TestCluster.start(3, flags);
-  onTestFinished(async () => {
-    await cluster.stop();
-    rmSync(directory, { recursive: true });
-  });
+  const cluster = await startCluster(3, [PRESET, '--shards', '2', ON_DISK]);
   const [n1, n2, n3] = cluster.nodes as [TestNode, TestNode, TestNode];
   const replies = (node: TestNode, command: string, expected: unknown): Promise<void> =>
     until(`${command.slice(0, 40)} on ${node.name}`, async () => (await run(node.port, command))[0] === expected);
@@ -36,7 +28,7 @@ it('writes that a forced recovery gives up can be restored from what a returning
   for (const group of ['0/1', '0/0']) await replies(n3, `COTERIE GROUPS BOOTSTRAP ${group} FORCE`, 'OK');
   await replies(n3, 'DBSIZE', 0);
 
-  const leftByCrash = join(directory, 'n1', '.set-aside-replica-1.unfinished');
+  const leftByCrash = join(n1.dir, '.set-aside-replica-1.unfinished');
   mkdirSync(leftByCrash);
   n1.start();
   await until('n1 votes in both shards', async () => {
@@ -44,9 +36,9 @@ it('writes that a forced recovery gives up can be restored from what a returning
     return String(groups).match(/n1,voter,yes/g)?.length === 2;
   });
   expect(existsSync(leftByCrash)).toBe(false);
-  const copies = readdirSync(join(directory, 'n1')).filter(name => name.startsWith('set-aside-replica-'));
-  const from = copies.map(name => join(directory, 'n1', name));
-  const restore = await coterie(['restore', '-p', String(n3.port), '--partial', '--from', ...from]);
+  const copies = readdirSync(n1.dir).filter(name => name.startsWith('set-aside-replica-'));
+  const from = copies.map(name => join(n1.dir, name));
+  const restore = await n3.cli('restore', '--partial', '--from', ...from);
   expect(restore).toMatchObject({ status: 0 });
   expect(await run(n1.port, `EXISTS ${KEYS.join(' ')}`, 'STRLEN large')).toEqual([KEYS.length, 3_000_001]);
 });

@@ -1,17 +1,14 @@
 // @module-tag slow
 
-import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { Redis } from 'ioredis';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
+import type { Redis } from 'ioredis';
+import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { coterie, startCoterie } from '../cli/coterie-process.ts';
 import { hasRedis8, REDIS_8 } from '../commands/redis-8.ts';
-import { RedisProcess } from '../commands/redis-process.ts';
 import { AT_MS, redis88Commands } from '../compatibility/redis-8.8-commands.ts';
-import { freePorts } from '../support/free-ports.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
+import { startRedis } from '../migration/redis-server.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { ON_DISK, PRESET, sharedCluster } from './test-cluster.ts';
 
 const LARGE = 'x'.repeat(300_000);
 
@@ -58,39 +55,24 @@ async function probe(client: Redis): Promise<readonly string[]> {
 }
 
 describe.runIf(hasRedis8())('What the commands of Redis 8.8 have written', () => {
-  let directory: string;
-  let cluster: TestCluster;
+  const cluster = sharedCluster(1, [PRESET, ON_DISK]);
   let client: Redis;
-  const cli = (command: string, ...args: readonly string[]) => [command, '-p', `${cluster.nodes[0]!.port}`, ...args];
+  const cli = (command: string, ...args: readonly string[]) => [command, '-p', `${cluster.port}`, ...args];
 
-  beforeAll(async () => {
-    directory = temporaryDirectory();
-    cluster = await TestCluster.start(1, ['--preset', 'redis', '--data-dir', join(directory, 'n1')]);
+  beforeAll(() => {
     client = cluster.client(0);
-  });
-  afterAll(async () => {
-    await cluster?.stop();
-    rmSync(directory, { recursive: true, force: true });
   });
   beforeEach(() => client.flushall());
 
-  async function startRedis(...options: readonly string[]): Promise<Redis> {
-    const server = await RedisProcess.startProgram(REDIS_8, '--dir', directory, ...options);
-    const redis = new Redis(server.socketPath);
-    onTestFinished(() => {
-      redis.disconnect();
-      return server.stop();
-    });
-    return redis;
-  }
+  const start = (...options: readonly string[]) => startRedis(['--dir', cluster.directory, ...options], REDIS_8);
 
   it('comes back from a backup, and loads in Redis from an exported file', async () => {
     await fill(client, [1, 2, 3, 4]);
     const path = (await client.call('COTERIE', 'BACKUP', 'streams')) as string;
-    expect(await coterie(cli('export', join(directory, 'exported.rdb')))).toMatchObject({ status: 0 });
+    expect(await coterie(cli('export', join(cluster.directory, 'exported.rdb')))).toMatchObject({ status: 0 });
     const expected = await probe(client);
-    expect(await probe(await startRedis('--dbfilename', 'exported.rdb'))).toEqual(expected);
-    for (const load of [cli('restore', '--from', path), cli('import', join(directory, 'exported.rdb'))]) {
+    expect(await probe((await start('--dbfilename', 'exported.rdb')).client)).toEqual(expected);
+    for (const load of [cli('restore', '--from', path), cli('import', join(cluster.directory, 'exported.rdb'))]) {
       await client.flushall();
       expect(await coterie(load)).toMatchObject({ status: 0 });
       expect(await probe(client)).toEqual(expected);
@@ -98,11 +80,9 @@ describe.runIf(hasRedis8())('What the commands of Redis 8.8 have written', () =>
   });
 
   it('is followed from Redis, in its snapshot and in its stream of commands', async () => {
-    const [port] = await freePorts(1);
-    const redis = await startRedis('--port', `${port}`, '--bind', '127.0.0.1', '--repl-diskless-sync-delay', '0');
+    const { client: redis, url } = await start();
     await fill(redis, [1, 2, 3, 4]);
-    const importer = new CoterieProcess(cli('import', '--follow', `redis://127.0.0.1:${port}`));
-    onTestFinished(() => void importer.child.kill('SIGKILL'));
+    const importer = startCoterie(cli('import', '--follow', url));
     const catchUp = async (marker: string): Promise<void> => {
       await redis.set(marker, '');
       await until(marker, async () => importer.child.exitCode !== null || (await client.exists(marker)) === 1);
@@ -114,8 +94,7 @@ describe.runIf(hasRedis8())('What the commands of Redis 8.8 have written', () =>
       Array.from({ length: 20 }, (_, i) => 5 + i),
     );
     await catchUp('filled');
-    importer.child.kill('SIGKILL');
-    await importer.ended;
+    await importer.kill();
     expect(await probe(client)).toEqual(await probe(redis));
   });
 });

@@ -1,23 +1,14 @@
 // @module-tag heavy
 /** @module-tag slow */
-import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { hashTagOf, SLOT_COUNT } from '../../src/protocol/redis/slots.ts';
 import { coterie } from '../cli/coterie-process.ts';
-import { temporaryDir } from '../cli/server-process.ts';
 import { isLong } from '../support/long.ts';
-import { TestCluster } from './test-cluster.ts';
+import { ON_DISK, PRESET, startCluster, type TestCluster } from './test-cluster.ts';
 
 /** `KEYS=300000 KEY_MB=500` measures a resharding of realistic size. */
 const KEYS = Number(process.env['KEYS'] ?? 20_000);
 const KEY_MB = Number(process.env['KEY_MB'] ?? 20);
-
-async function startCluster(): Promise<TestCluster> {
-  const directory = temporaryDir();
-  const cluster = await TestCluster.start(3, name => ['--preset', 'redis', '--data-dir', join(directory, name)]);
-  onTestFinished(() => cluster.stop());
-  return cluster;
-}
 
 /** Reshards from one shard to two, repeats the request meanwhile, and prints how long the requests took. */
 async function reshardDuring({ nodes }: TestCluster, request: (n: number) => Promise<void>): Promise<void> {
@@ -45,7 +36,7 @@ async function reshardDuring({ nodes }: TestCluster, request: (n: number) => Pro
 }
 
 it('counts every key once while slots move', async () => {
-  const cluster = await startCluster();
+  const cluster = await startCluster(3, [PRESET, ON_DISK]);
   const client = cluster.client(1);
   for (let from = 0; from < KEYS; from += 1_000)
     await client.mset(Array.from({ length: 1_000 }, (_, i) => [`key:${from + i}`, 'x'.repeat(100)]).flat());
@@ -56,7 +47,7 @@ it('counts every key once while slots move', async () => {
 it.each(isLong ? ['list', 'string'] : ['list'])(
   'moves a large %s while a client of its slot waits, and serves other slots',
   async type => {
-    const cluster = await startCluster();
+    const cluster = await startCluster(3, [PRESET, ON_DISK]);
     const [client, other] = [cluster.client(1), cluster.client(2)];
     const key = hashTagOf(0);
     const item = (i: number): string => String(i).padEnd(1_000);

@@ -5,25 +5,9 @@ import { cpSync, globSync, readdirSync, readFileSync, rmSync, statSync, utimesSy
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { MANIFEST_FILES } from '../../src/io/disk/lsm/manifest.ts';
-import { run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
+import { run, ServerProcess, serverSite, serverSites, temporaryDir } from '../cli/server-process.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { until } from '../support/until.ts';
-
-/** @returns the flag that the server names as it refuses to start. */
-async function refusal(server: ServerProcess, reason: string): Promise<readonly string[]> {
-  expect([(await server.ended).status, server.stderr]).toEqual([1, expect.stringContaining(reason)]);
-  return /--restore [\w-]+/.exec(server.stderr)?.[0].split(' ') ?? [];
-}
-
-async function site() {
-  const [dir, port] = [temporaryDir(), (await freePorts(1))[0]!];
-  return {
-    dir,
-    port,
-    dump: join(dir, 'dump.rdb'),
-    start: (...args: readonly string[]) => new ServerProcess(dir, port, ...args),
-  };
-}
 
 function keptIn(dir: string): readonly Buffer[] {
   return globSync('before-coterie-*/*.rdb', { cwd: dir })
@@ -33,13 +17,13 @@ function keptIn(dir: string): readonly Buffer[] {
 
 describe('A backup that is copied into dir', () => {
   it('is restored by the flag that the refusal names, once, with the password and the old data kept', async () => {
-    const { dir, port, dump, start } = await site();
+    const { dir, port, dump, start } = await serverSite();
     const first = await start().ready();
     await run(port, 'SET k backed-up', 'SAVE', 'SET k newer', 'CONFIG SET requirepass secret');
     await first.kill();
     // It has the contents of the node's last save.
     writeFileSync(dump, readFileSync(dump));
-    const flag = await refusal(start(), 'may have newer data');
+    const flag = await start().expectRefusal('may have newer data');
     const restored = await start(...flag).ready();
     expect(await run(port, 'GET k', 'AUTH secret', 'GET k', 'SET k later')).toEqual([
       expect.stringMatching(/^-NOAUTH/),
@@ -54,7 +38,7 @@ describe('A backup that is copied into dir', () => {
   });
 
   it('is restored in place of an append-only file, and not under a wrong name or value', async () => {
-    const { dir, port, dump, start } = await site();
+    const { dir, port, dump, start } = await serverSite();
     const aof = ['--appendonly', 'yes'];
     const first = await start(...aof).ready();
     await run(port, 'SET k backed-up', 'SAVE');
@@ -62,17 +46,17 @@ describe('A backup that is copied into dir', () => {
     await run(port, 'SET k newer', 'SAVE');
     await first.kill();
     writeFileSync(join(dir, 'renamed.rdb'), backup);
-    await refusal(start('--dbfilename', 'renamed.rdb'), 'was saved from');
+    await start('--dbfilename', 'renamed.rdb').expectRefusal('was saved from');
     writeFileSync(dump, backup);
-    const flag = await refusal(start(...aof), dump);
-    expect(await refusal(start(...aof, '--restore', `${flag[1]!.slice(0, 9)}00000000`), dump)).toEqual(flag);
+    const flag = await start(...aof).expectRefusal(dump);
+    expect(await start(...aof, '--restore', `${flag[1]!.slice(0, 9)}00000000`).expectRefusal(dump)).toEqual(flag);
     await start(...aof, ...flag).ready();
     expect(await run(port, 'GET k')).toEqual(['backed-up']);
     expect(globSync('before-coterie-*/appendonlydir/*', { cwd: dir })).toHaveLength(2);
   });
 
   it('is kept by a save, each time', async () => {
-    const { dir, port, dump, start } = await site();
+    const { dir, port, dump, start } = await serverSite();
     await start().ready();
     const backups: Buffer[] = [];
     for (const value of ['first', 'second']) {
@@ -87,34 +71,28 @@ describe('A backup that is copied into dir', () => {
   });
 
   it('is restored on three nodes, although another one wrote it and the advice is followed late', async () => {
-    const ports = await freePorts(6);
-    const dirs = [temporaryDir(), temporaryDir(), temporaryDir()];
-    const seeds = ports.slice(3).map(port => `127.0.0.1:${port}`);
-    const start = (i: number, ...more: readonly string[]) => {
-      const own = ['--name', `n${i}`, '--bus-port', `${ports[3 + i]}`, '--join', seeds.join()];
-      return new ServerProcess(dirs[i]!, ports[i]!, ...own, ...more);
-    };
-    const nodes = await Promise.all([0, 1, 2].map(i => start(i).ready()));
-    await run(ports[1]!, 'SET k backed-up', 'SAVE');
-    const backup = readFileSync(join(dirs[1]!, 'dump.rdb'));
-    await run(ports[1]!, 'SET k newer', 'SAVE');
+    const [a, b, c] = await serverSites();
+    const nodes = await Promise.all([a, b, c].map(site => site.start().ready()));
+    await run(b.port, 'SET k backed-up', 'SAVE');
+    const backup = readFileSync(b.dump);
+    await run(b.port, 'SET k newer', 'SAVE');
     await nodes[2]!.kill();
-    writeFileSync(join(dirs[2]!, 'dump.rdb'), backup);
-    const flag = await refusal(start(2), 'stop all nodes');
-    expect(await refusal(start(2, ...flag), 'other nodes still have the old data')).toEqual(flag);
+    writeFileSync(c.dump, backup);
+    const flag = await c.start().expectRefusal('stop all nodes');
+    expect(await c.start(...flag).expectRefusal('other nodes still have the old data')).toEqual(flag);
     await Promise.all(nodes.map(node => node.kill()));
 
     // A majority without the file forms no cluster.
-    const early = [0, 1].map(i => start(i, ...flag, '--expect-nodes', '2'));
+    const early = [a, b].map(site => site.start(...flag, '--expect-nodes', '2'));
     await early[0]!.printed(/cannot bootstrap a cluster/);
-    await Promise.all([...early, start(2, ...flag)].map(node => node.ready()));
-    for (const port of ports.slice(0, 3)) expect(await run(port, 'GET k')).toEqual(['backed-up']);
+    await Promise.all([...early, c.start(...flag)].map(node => node.ready()));
+    for (const { port } of [a, b, c]) expect(await run(port, 'GET k')).toEqual(['backed-up']);
   });
 });
 
 describe('A node starts beside its own file', () => {
   it('after a move of dir, a crash during the rename, and an upgrade from 0.5.0', async () => {
-    const { dir, port, dump, start } = await site();
+    const { dir, port, dump, start } = await serverSite();
     const recordPath = join(dir, 'coterie/saves.json');
     const readRecord = () => JSON.parse(readFileSync(recordPath, 'utf8'));
     const expectStart = async (at = dir) => {
@@ -169,7 +147,7 @@ describe('A single server with a damaged store', () => {
 
   /** Its store has a table, and a key that dump.rdb lacks. */
   async function stoppedServer() {
-    const made = await site();
+    const made = await serverSite();
     for (const commands of [['SET k saved', 'SAVE'], ['SET later 1']]) {
       const server = await made.start().ready();
       await run(made.port, ...commands);
@@ -184,8 +162,8 @@ describe('A single server with a damaged store', () => {
   ])('(%s) refuses to start each time, and restores dump.rdb with the flag that it names', async (_, damage) => {
     const { port, store, start } = await stoppedServer();
     damage(store);
-    const flag = await refusal(start(), 'is damaged');
-    expect(await refusal(start(), 'is damaged')).toEqual(flag);
+    const flag = await start().expectRefusal('is damaged');
+    expect(await start().expectRefusal('is damaged')).toEqual(flag);
     await start(...flag).ready();
     expect(await run(port, 'GET k')).toEqual(['saved']);
   });
@@ -193,7 +171,7 @@ describe('A single server with a damaged store', () => {
   it('refuses to start if entries may be missing, and keeps the others with salvage', async () => {
     const { port, store, start } = await stoppedServer();
     writeFileSync(join(store, 'lost'), 'wal-1 is missing');
-    for (let i = 0; i < 2; i++) await refusal(start(), '--salvage yes');
+    for (let i = 0; i < 2; i++) await start().expectRefusal('--salvage yes');
     await start('--salvage', 'yes').ready();
     expect(await run(port, 'MGET k later')).toEqual([['saved', '1']]);
   });

@@ -1,10 +1,10 @@
 // @module-tag slow
 import { setTimeout as pause } from 'node:timers/promises';
-import { Redis } from 'ioredis';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { Redis } from 'ioredis';
+import { expect, it } from 'vitest';
 import { isLong } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { nodesSeenBy, TestCluster, type TestNode } from './test-cluster.ts';
+import { nodesSeenBy, sharedCluster, type TestNode } from './test-cluster.ts';
 
 const DB = 1;
 const KEYS = 4_000;
@@ -17,13 +17,7 @@ const TRIES = 3;
 /** So slow that a node can be killed while slots move. */
 const RATE = ['--transfer-rate', '2mb'];
 
-let cluster: TestCluster;
-
-beforeAll(async () => {
-  cluster = await TestCluster.start(3, RATE);
-});
-
-afterAll(() => cluster?.stop());
+const cluster = sharedCluster(3, RATE);
 
 /**
  * A client that writes its own keys sequentially through all running nodes, and rewrites a key only after a reply. A
@@ -78,17 +72,7 @@ class Writer {
   }
 
   #client(node: TestNode): Redis {
-    let client = this.#clients.get(node);
-    if (client === undefined) {
-      client = new Redis(node.port, '127.0.0.1', {
-        db: DB,
-        maxRetriesPerRequest: 0,
-        retryStrategy: () => 50,
-      });
-      client.on('error', () => {});
-      this.#clients.set(node, client);
-    }
-    return client;
+    return this.#clients.getOrInsertComputed(node, () => node.connect(DB));
   }
 }
 
@@ -98,9 +82,7 @@ const named = (name: string) => cluster.nodes.find(node => node.name === name)!;
 const observers = new Map<TestNode, Redis>();
 
 function observerOf(node: TestNode): Redis {
-  const observer = observers.get(node) ?? cluster.client(cluster.nodes.indexOf(node));
-  observers.set(node, observer);
-  return observer;
+  return observers.getOrInsertComputed(node, () => cluster.client(node));
 }
 
 /** The ring as `at` sees it: each member's status. */
@@ -182,7 +164,7 @@ it('grows and shrinks under load, with a node killed during each move, and loses
   await Promise.all(runs);
   for (const writer of writers) writer.close();
   expect(writers.flatMap(({ failures }) => failures)).toEqual([]);
-  const reader = cluster.client(cluster.nodes.indexOf(named('n4')), DB);
+  const reader = cluster.client(named('n4'), DB);
   for (const { acknowledged } of writers) {
     expect(acknowledged.size).toBe(500);
     for (const [key, value] of acknowledged) expect(await reader.get(key), key).toBe(value);

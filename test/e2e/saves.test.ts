@@ -12,11 +12,17 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { RdbFileOutput } from '../../src/protocol/rdb/file-output.ts';
-import { ENCODING } from '../../src/protocol/rdb/value-output.ts';
-import { sendRequests } from '../../src/tools/redis-client/resp-client.ts';
-import { aofOf, run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
-import { freePorts } from '../support/free-ports.ts';
+import {
+  aofOf,
+  rdbOf,
+  run,
+  ServerProcess,
+  send,
+  serverSite,
+  serverSites,
+  temporaryDir,
+} from '../cli/server-process.ts';
+import { freePort } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { mayMount, SmallFileSystem } from '../support/small-file-system.ts';
 import { until } from '../support/until.ts';
@@ -24,30 +30,18 @@ import { until } from '../support/until.ts';
 const STARTED = 'Background saving started';
 const SHUTDOWN_FAILED = '-ERR Errors trying to SHUTDOWN. Check logs.';
 
-/** An RDB file that Coterie has not saved, with the key `k`. */
-function dumpOf(value: string): Buffer {
-  const file = new RdbFileOutput(10);
-  file.beginKey(0, Buffer.from('k'), undefined, ENCODING.string);
-  file.value.string(Buffer.from(value));
-  return Buffer.from(file.finish());
-}
-
 async function persistence(port: number): Promise<Record<string, string>> {
   const lines = String((await run(port, 'INFO persistence'))[0]).split('\r\n');
   return Object.fromEntries(lines.map(line => line.split(':')));
 }
 
-/** A `dir` with a port. The values in these tests are too short to be compressed. */
+/** The values in these tests are too short to be compressed. */
 async function site() {
-  const [dir, port] = [temporaryDir(), (await freePorts(1))[0]!];
-  const dump = join(dir, 'dump.rdb');
+  const made = await serverSite();
   return {
-    dir,
-    port,
-    dump,
-    start: (...args: readonly string[]) => new ServerProcess(dir, port, ...args),
-    has: (value: string, path = dump) => existsSync(path) && readFileSync(path).includes(value),
-    kept: () => globSync('before-coterie-*/**/*.*', { cwd: dir }).map(path => join(dir, path)),
+    ...made,
+    has: (value: string, path = made.dump) => existsSync(path) && readFileSync(path).includes(value),
+    kept: () => globSync('before-coterie-*/**/*.*', { cwd: made.dir }).map(path => join(made.dir, path)),
   };
 }
 
@@ -59,7 +53,7 @@ async function shutDown(server: ServerProcess, port: number, options = ''): Prom
 describe('coterie server', () => {
   it('writes a current dump.rdb, describes it, and keeps the imported one', async () => {
     const { dir, port, dump, start, has, kept } = await site();
-    writeFileSync(dump, dumpOf('imported'));
+    writeFileSync(dump, rdbOf('imported'));
     await start().ready();
     expect(await persistence(port)).toMatchObject({ rdb_changes_since_last_save: '0', rdb_saves: '0' });
     await run(port, 'SET a 1', 'SET b 2');
@@ -79,7 +73,7 @@ describe('coterie server', () => {
     const info = await persistence(port);
     expect(info).toMatchObject({ rdb_changes_since_last_save: '0', rdb_saves: '2', rdb_last_bgsave_status: 'ok' });
     expect(await run(port, 'LASTSAVE')).toEqual([Number(info['rdb_last_save_time'])]);
-    expect(kept().map(path => readFileSync(path))).toEqual([dumpOf('imported')]);
+    expect(kept().map(path => readFileSync(path))).toEqual([rdbOf('imported')]);
     expect(readdirSync(dir).filter(name => name.startsWith('temp-'))).toEqual([]);
 
     expect(await run(port, 'MULTI', 'BGSAVE', 'SET k third', 'EXEC')).toContainEqual([
@@ -101,7 +95,7 @@ describe('coterie server', () => {
       ['CONFIG', 'SET', 'save', '1 1', 'dir', other, 'dbfilename', 'x.rdb'],
       ['FUNCTION', 'LOAD', library],
     ];
-    expect(await sendRequests({ host: '127.0.0.1', port }, requests, 30_000)).toEqual(['OK', 'lib']);
+    expect(await send(port, ...requests)).toEqual(['OK', 'lib']);
     await until('the new rule has applied', () => has('name=lib', join(other, 'x.rdb')));
     expect(has('name=lib')).toBe(false);
   });
@@ -121,14 +115,14 @@ describe('coterie server', () => {
 
   it('replaces the stale files in a directory of 0.4.0, which has no record of saves', SLOW, async () => {
     const { dir, port, dump, start, has, kept } = await site();
-    writeFileSync(dump, dumpOf('imported'));
+    writeFileSync(dump, rdbOf('imported'));
     const first = await start().ready();
     await run(port, 'SET k newer');
     await shutDown(first, port, 'NOSAVE');
     rmSync(join(dir, 'coterie/saves.json'));
     await start('--save', '1 1').ready();
     await until('it has saved without a further write', () => has('newer'));
-    expect(kept().map(path => readFileSync(path))).toEqual([dumpOf('imported')]);
+    expect(kept().map(path => readFileSync(path))).toEqual([rdbOf('imported')]);
   });
 
   it('replaces the append-only file that it has loaded, so that no stale one is left', SLOW, async () => {
@@ -218,7 +212,7 @@ describe('coterie server', () => {
   });
 
   it.runIf(mayMount)('keeps the previous file when the disk fills up, and serves writes', SLOW, async () => {
-    const port = (await freePorts(1))[0]!;
+    const port = await freePort();
     const root = temporaryDir();
     const small = new SmallFileSystem(join(root, 'small'), 1 << 20);
     onTestFinished(() => small.unmount());
@@ -241,7 +235,7 @@ describe('coterie server', () => {
     ['file', 12, []],
     ['copy for the append-only file', 22, ['--appendonly', 'yes']],
   ])('fails a save whose %s would leave too little space for the data directory', SLOW, async (_, freeMib, args) => {
-    const port = (await freePorts(1))[0]!;
+    const port = await freePort();
     const small = new SmallFileSystem(join(temporaryDir(), 'small'), 100 << 20);
     onTestFinished(() => small.unmount());
     const first = await new ServerProcess(small.path, port, ...args).ready();
@@ -260,7 +254,7 @@ describe('coterie server', () => {
   });
 
   it.runIf(mayMount)('names the full disk in the errors of writes', SLOW, async () => {
-    const port = (await freePorts(1))[0]!;
+    const port = await freePort();
     const small = new SmallFileSystem(join(temporaryDir(), 'small'), 20 << 20);
     onTestFinished(() => small.unmount());
     await new ServerProcess(small.path, port).ready();
@@ -274,25 +268,22 @@ describe('coterie server', () => {
 });
 
 it('Each of three nodes saves all writes, ignores its file when wiped, and stops without a leader', SLOW, async () => {
-  const ports = await freePorts(6);
-  const dirs = [temporaryDir(), temporaryDir(), temporaryDir()];
-  const seeds = ports.slice(3).map(port => `127.0.0.1:${port}`);
-  const start = (i: number) =>
-    new ServerProcess(dirs[i]!, ports[i]!, '--name', `n${i}`, '--bus-port', `${ports[3 + i]}`, '--join', seeds.join());
-  const nodes = await Promise.all([0, 1, 2].map(i => start(i).ready()));
-  for (const [i, dir] of dirs.entries()) {
-    expect(await run(ports[(i + 1) % 3]!, `SET k for-${i}`)).toEqual(['OK']);
-    expect(await run(ports[i]!, 'SAVE')).toEqual(['OK']);
-    expect(readFileSync(join(dir, 'dump.rdb')).includes(`for-${i}`)).toBe(true);
+  const sites = await serverSites();
+  const [a, , c] = sites;
+  const nodes = await Promise.all(sites.map(site => site.start().ready()));
+  for (const [i, { port, dump }] of sites.entries()) {
+    expect(await run(sites[(i + 1) % 3]!.port, `SET k for-${i}`)).toEqual(['OK']);
+    expect(await run(port, 'SAVE')).toEqual(['OK']);
+    expect(readFileSync(dump).includes(`for-${i}`)).toBe(true);
   }
 
   await nodes[0]!.kill();
-  rmSync(join(dirs[0]!, 'coterie'), { recursive: true });
-  nodes[0] = await start(0).ready();
-  await until('it has the newer value', async () => (await run(ports[0]!, 'GET k'))[0] === 'for-2');
+  rmSync(join(a.dir, 'coterie'), { recursive: true });
+  nodes[0] = await a.start().ready();
+  await until('it has the newer value', async () => (await run(a.port, 'GET k'))[0] === 'for-2');
 
   await Promise.all([nodes[0].kill(), nodes[1]!.kill()]);
-  const before = readFileSync(join(dirs[2]!, 'dump.rdb'));
-  await shutDown(nodes[2]!, ports[2]!);
-  expect(readFileSync(join(dirs[2]!, 'dump.rdb'))).toEqual(before);
+  const before = readFileSync(c.dump);
+  await shutDown(nodes[2]!, c.port);
+  expect(readFileSync(c.dump)).toEqual(before);
 });

@@ -1,15 +1,12 @@
 // @module-tag slow
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { run, startWithFile, temporaryDir } from '../cli/server-process.ts';
-import { freePortRange } from '../support/free-ports.ts';
+import { configuredServer } from '../cli/configured-servers.ts';
+import { run } from '../cli/server-process.ts';
 
 it('a node with a small heap refuses an aggregation that would exhaust it, and runs the next', async () => {
-  const [dir, port] = [temporaryDir(), await freePortRange(1)];
-  const file = join(dir, 'redis.conf');
-  writeFileSync(file, `port ${port}\ndir ${dir}\n`);
-  await startWithFile(file, { NODE_OPTIONS: '--max-old-space-size=256' });
+  const server = await configuredServer();
+  const { port } = server;
+  await server.start({ env: { NODE_OPTIONS: '--max-old-space-size=256' } }).ready();
   const list = Array.from({ length: 1_000 }, (_, i) => i).join();
   const aggregate = 'FT.AGGREGATE i * TIMEOUT 0 APPLY split(@t) AS a APPLY @a AS b APPLY @a AS c';
   await run(port, 'FT.CREATE i SCHEMA t TAG', `HSET d t ${list}`);

@@ -1,14 +1,13 @@
 import { createClient } from 'redis';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { run } from '../cli/server-process.ts';
-import { TestCluster } from './test-cluster.ts';
+import { PRESET, sharedCluster } from './test-cluster.ts';
 
-let cluster: TestCluster;
+const cluster = sharedCluster(1, PRESET);
 let port: number;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start(1, ['--preset', 'redis']);
-  port = cluster.nodes[0]!.port;
+  port = cluster.port;
   await run(
     port,
     'FT.CREATE words PAYLOAD_FIELD p SCHEMA t TEXT WEIGHT 2 v VECTOR FLAT 6 TYPE UINT8 DIM 1 DISTANCE_METRIC L2',
@@ -18,7 +17,6 @@ beforeAll(async () => {
     'JSON.SET j $ {"tags":["x","y"]}',
   );
 });
-afterAll(() => cluster?.stop());
 
 // "cat" has the weighted frequency 2 and the IDF 2. Its document has the length 8, and the highest frequency 6.
 it.each([

@@ -2,18 +2,13 @@
 import { once } from 'node:events';
 import { createConnection } from 'node:net';
 import { text as readAll } from 'node:stream/consumers';
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import { leaderOf } from '../programs/leader-of.ts';
+import { expect, it } from 'vitest';
 import { until } from '../support/until.ts';
-import { SMALL_NODE, TestCluster } from './test-cluster.ts';
+import { SMALL_NODE, sharedCluster, type TestNode } from './test-cluster.ts';
 
-let cluster: TestCluster;
-beforeAll(async () => {
-  cluster = await TestCluster.start(3, SMALL_NODE);
-});
-afterAll(() => cluster.stop());
+const cluster = sharedCluster(3, SMALL_NODE);
 
-function connect(node: number) {
+function connect(node: TestNode | number) {
   const client = cluster.client(node, 3);
   const call = (line: string, ...more: readonly (string | Buffer)[]) => {
     const [name, ...args] = line.split(' ');
@@ -61,7 +56,7 @@ it('a search that would take minutes lets writes pass, and ends with its client'
   expect(await count('slow')).toBe(1);
   for (let i = 2; i <= 10; i++) await call(`HSET slow:${i} text new`);
   // This transaction has to wait for the search. Its client sends a further command, and leaves.
-  const leaving = createConnection(cluster.nodes[0]!.port, '127.0.0.1');
+  const leaving = createConnection(cluster.port, '127.0.0.1');
   leaving.write('SELECT 3\r\nMULTI\r\nDEL slow:2\r\nFT.SEARCH slow new\r\nEXEC\r\n');
   await once(leaving, 'readable');
   expect(await readAll(leaving.end('PING\r\n'))).toContain('-UNAVAILABLE');
@@ -70,16 +65,15 @@ it('a search that would take minutes lets writes pass, and ends with its client'
 });
 
 it('each node finds each acknowledged write, also right after the leader is killed', async () => {
-  const leaderName = await leaderOf(cluster.nodes[0]!.port);
-  const leader = cluster.nodes.findIndex(({ name }) => name === leaderName);
-  const [writer, ...readers] = [0, 1, 2].map(offset => connect((leader + offset) % 3));
+  const nodes = await cluster.leaderFirst();
+  const [writer, ...readers] = nodes.map(connect);
   await writer!.call('FT.CREATE notes ON JSON SCHEMA $.n AS n NUMERIC');
   for (let n = 1; n <= 100; n++) {
     await writer!.call(`JSON.SET note:${n} $ {"n":${n}}`);
     expect(await readers[n % 2]!.count('notes')).toBe(n);
   }
   await writer!.call('DEL note:1');
-  await cluster.nodes[leader]!.end('SIGKILL');
+  await nodes[0].end('SIGKILL');
   const counts: number[] = [];
   for (const { count } of readers) await until('a search succeeds', async () => counts.push(await count('notes')) > 0);
   expect(counts).toEqual([99, 99]);

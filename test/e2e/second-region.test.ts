@@ -3,7 +3,7 @@ import { Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
 import { startNode } from '../../src/index.ts';
 import { Authority } from '../io/tls/authority.ts';
-import { freePorts } from '../support/free-ports.ts';
+import { freePort } from '../support/free-ports.ts';
 import { until } from '../support/until.ts';
 import { WideAreaNetwork } from './regions/wide-area-network.ts';
 import { nodesSeenBy } from './test-cluster.ts';
@@ -16,7 +16,7 @@ it('a second region joins over TLS at a distance of 200 ms, gets all keys, and c
   const log = { info: () => {}, warn: () => {}, error: (event: string) => void errors.push(event) };
 
   async function start(name: string, region: string, join: readonly string[]) {
-    const [busPort] = (await freePorts(1)) as [number];
+    const busPort = await freePort();
     const route = await network.routeTo(busPort);
     const ports = { port: 0, 'bus-port': busPort, 'announce-bus-port': route };
     const tls = { ...authority.settingsFor(name), 'tls-cluster': 'yes' } as const;

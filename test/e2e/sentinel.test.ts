@@ -1,36 +1,25 @@
 import { Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { sendRequests } from '../../src/tools/redis-client/resp-client.ts';
-import { freePorts } from '../support/free-ports.ts';
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { send } from '../cli/server-process.ts';
 import { SLOW } from '../support/long.ts';
-import { DEADLINE_MS, until } from '../support/until.ts';
-import { flagsOf, TestCluster } from './test-cluster.ts';
+import { until } from '../support/until.ts';
+import { flagsOf, PRESET, sharedCluster, WITH_HTTP } from './test-cluster.ts';
 
 const host = '127.0.0.1';
 
 describe('Three nodes with the preset and a sentinel-port', () => {
-  let cluster: TestCluster;
-  let sentinelPorts: number[];
-  let httpPorts: number[];
+  const cluster = sharedCluster(3, ({ sentinelPort }) => [
+    PRESET,
+    WITH_HTTP,
+    flagsOf({ 'sentinel-port': sentinelPort, 'sentinel-master-name': 'main' }),
+    flagsOf({ 'cut-off-timeout': '500ms', 'fault-commands': 'yes' }),
+  ]);
+  beforeAll(() => cluster.client(0).set('started', 'yes'));
 
-  beforeAll(async () => {
-    const ports = await freePorts(6);
-    [sentinelPorts, httpPorts] = [ports.slice(0, 3), ports.slice(3)];
-    cluster = await TestCluster.start(3, name => {
-      const i = Number(name.slice(1)) - 1;
-      const own = { 'sentinel-port': sentinelPorts[i]!, 'http-port': httpPorts[i]! };
-      const shared = { 'sentinel-master-name': 'main', 'cut-off-timeout': '500ms', 'fault-commands': 'yes' };
-      return flagsOf({ preset: 'redis', ...own, ...shared });
-    });
-    await cluster.client(0).set('started', 'yes');
-  });
-  afterAll(() => cluster.stop());
-
-  const call = async (port: number, line: string): Promise<unknown> =>
-    (await sendRequests({ host, port }, [line.split(' ')], DEADLINE_MS))[0];
+  const call = async (port: number, line: string): Promise<unknown> => (await send(port, line.split(' ')))[0];
 
   it('are sentinels on that port, and only there', async () => {
-    const [sentinel, data] = [sentinelPorts[0]!, cluster.nodes[0]!.port];
+    const [sentinel, data] = [cluster.nodes[0]!.sentinelPort, cluster.port];
     expect(await call(sentinel, 'INFO server')).toContain('redis_mode:sentinel');
     expect(await call(sentinel, 'HELLO')).toContain('sentinel');
     expect(await call(sentinel, 'ROLE')).toEqual(['sentinel', ['main']]);
@@ -45,11 +34,12 @@ describe('Three nodes with the preset and a sentinel-port', () => {
     'move a blocked client away from a master that is cut off, which fails /readyz until the cut heals',
     SLOW,
     async () => {
-      const [, port] = (await call(sentinelPorts[0]!, 'SENTINEL GET-MASTER-ADDR-BY-NAME main')) as string[];
+      const { sentinelPort } = cluster.nodes[0]!;
+      const [, port] = (await call(sentinelPort, 'SENTINEL GET-MASTER-ADDR-BY-NAME main')) as string[];
       const index = cluster.nodes.findIndex(node => node.port === Number(port));
       const other = (index + 1) % 3;
-      const statusOf = async (i: number) => (await fetch(`http://${host}:${httpPorts[i]}/readyz`)).status;
-      const sentinels = [index, other].map(i => ({ host, port: sentinelPorts[i]! }));
+      const statusOf = async (i: number) => (await fetch(`http://${host}:${cluster.nodes[i]!.httpPort}/readyz`)).status;
+      const sentinels = [index, other].map(i => ({ host, port: cluster.nodes[i]!.sentinelPort }));
       const client = new Redis({ sentinels, name: 'main', maxRetriesPerRequest: null }).on('error', () => {});
       const listener = new Redis(sentinels[1]!);
       onTestFinished(() => void [client, listener].map(each => each.disconnect()));

@@ -1,12 +1,12 @@
 // @module-tag slow
-import { Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { randomBelow, randomElement } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import type { ClientOperation } from '../../src/sim/checkers/linearizability.ts';
 import { findSessionViolation } from '../../src/sim/checkers/session-guarantees.ts';
 import { until } from '../support/until.ts';
-import { SHORT_TIMEOUT, SMALL_NODE, TestCluster, type TestNode } from './test-cluster.ts';
+import { HistoryClient, isError } from './history-client.ts';
+import { SHORT_TIMEOUT, SMALL_NODE, sharedCluster, type TestNode } from './test-cluster.ts';
 
 /** The full test runs 120 seconds; `npm test` runs fewer. */
 const SECONDS = Number(process.env['SESSION_SECONDS'] ?? 6);
@@ -35,51 +35,27 @@ class RoamingClient {
 
   async run(isOver: () => boolean): Promise<void> {
     for (let visit = 0; !isOver(); visit++) {
-      const client = new Redis(randomElement(this.#random, this.#nodes)!.port, '127.0.0.1', {
-        db: this.#db,
-        maxRetriesPerRequest: 0,
-        autoResendUnfulfilledCommands: false,
-        enableOfflineQueue: false,
-        retryStrategy: () => null,
-      });
-      client.on('error', () => {});
-      await until('it is connected', () => client.status === 'ready' || client.status === 'end');
-      if (client.status === 'ready') await this.#visit(client, `${this.#name}.${visit}`);
-      client.disconnect();
+      const node = randomElement(this.#random, this.#nodes)!;
+      const client = await HistoryClient.connect(node, this.#db, `${this.#name}.${visit}`, this.#history);
+      if (client.isConnected) await this.#visit(client);
+      client.close();
     }
   }
 
-  async #visit(client: Redis, connection: string): Promise<void> {
+  async #visit(client: HistoryClient): Promise<void> {
     if (this.#token !== undefined) {
-      const restored = await this.#runOne(client, connection, ['COTERIE', 'SESSION', this.#token]);
+      const restored = await client.call('COTERIE', 'SESSION', this.#token);
       if (restored !== 'OK') return;
     }
     for (let left = COMMANDS_A_VISIT; left > 0; left--) {
-      const reply = await this.#runOne(client, connection, this.#draw());
+      const reply = await client.call(...this.#draw());
       if (reply === undefined) return;
       // What it has read was lost with a node, so it starts a new session.
       if (String(reply).startsWith('STALE')) this.#token = undefined;
       if (String(reply).startsWith('STALE')) return;
       if (left % 3 > 0) continue;
-      const token = await this.#runOne(client, connection, ['COTERIE', 'SESSION']);
+      const token = await client.call('COTERIE', 'SESSION');
       if (typeof token === 'string') this.#token = token;
-    }
-  }
-
-  /** @returns the reply, or the text of an error; undefined without one. */
-  async #runOne(client: Redis, connection: string, command: readonly string[]): Promise<unknown> {
-    const at = this.#history.length;
-    const sent = { connection, command, queued: [], sentMs: performance.now() };
-    this.#history.push({ ...sent, repliedMs: undefined, reply: undefined });
-    try {
-      const reply = (await client.call(command[0]!, command.slice(1))) as string | null;
-      this.#history[at] = { ...sent, repliedMs: performance.now(), reply };
-      return reply;
-    } catch (error) {
-      const { name, message } = error as Error;
-      if (name !== 'ReplyError') return undefined;
-      this.#history[at] = { ...sent, repliedMs: performance.now(), reply: { error: message } };
-      return message;
     }
   }
 
@@ -90,12 +66,7 @@ class RoamingClient {
 }
 
 describe('clients that hop between three nodes with their tokens', () => {
-  let cluster: TestCluster;
-
-  beforeAll(async () => {
-    cluster = await TestCluster.start(3, [...SHORT_TIMEOUT, ...SMALL_NODE]);
-  });
-  afterAll(() => cluster?.stop());
+  const cluster = sharedCluster(3, [SHORT_TIMEOUT, SMALL_NODE]);
 
   it(
     'read monotonically while nodes are killed, and causally in databases 1 and 2',
@@ -129,11 +100,6 @@ describe('clients that hop between three nodes with their tokens', () => {
     await node.end('SIGKILL');
     const endMs = performance.now() + PAUSE_MS;
     await until('time has passed', () => performance.now() >= endMs);
-    node.start();
-    await cluster.untilWhole();
+    await cluster.start([node]);
   }
 });
-
-function isError(reply: ClientOperation['reply']): reply is { readonly error: string } {
-  return typeof reply === 'object' && reply !== null && 'error' in reply;
-}

@@ -1,18 +1,15 @@
 // @module-tag slow
 // @module-tag heavy
 
-import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { beforeAll, beforeEach, expect, it } from 'vitest';
 import { fieldOf, type Reply } from '../../src/tools/redis-client/resp-client.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { run } from '../cli/server-process.ts';
-import { freePorts } from '../support/free-ports.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { proxyTo } from './request-proxy.ts';
 import { reshard, shardsField, untilShards } from './shards-of.ts';
-import { TestCluster, TestNode } from './test-cluster.ts';
+import { ON_DISK, PRESET, sharedCluster, type TestNode } from './test-cluster.ts';
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `key${i}`);
 const ITEMS = Array.from({ length: 5_000 }, (_, i) => `item${i}`);
@@ -34,47 +31,17 @@ const READS = [
   ...['bloom', 'large-bloom'].flatMap(key => [`BF.DEBUG ${key}`, `BF.MEXISTS ${key} a b c`]),
 ];
 
-let directory: string;
-let source: TestCluster;
-let target: TestCluster;
+const source = sharedCluster(4, ({ dir }) => ['--shards', '3', '--backup-dir', join(dir, '..')], {
+  subcommand: 'server',
+});
+const target = sharedCluster(1, [PRESET, '--shards', '2', ON_DISK]);
 /** A node that is no voter of some shard. */
 let partial: TestNode;
 
 beforeAll(async () => {
-  directory = temporaryDirectory();
-  const ports = await freePorts(8);
-  const seeds = ports
-    .slice(4)
-    .map(port => `127.0.0.1:${port}`)
-    .join();
-  source = new TestCluster(
-    ['n1', 'n2', 'n3', 'n4'].map((name, i) => {
-      const dir = join(directory, name);
-      mkdirSync(dir);
-      const node = new TestNode(name, ports[i]!, ports[4 + i]!, [
-        '--bind',
-        '127.0.0.1',
-        '--dir',
-        dir,
-        '--join',
-        seeds,
-        '--expect-nodes',
-        '4',
-        '--shards',
-        '3',
-        '--backup-dir',
-        directory,
-      ]);
-      node.subcommand = 'server';
-      node.start();
-      return node;
-    }),
-  );
-  target = await TestCluster.start(1, ['--preset', 'redis', '--shards', '2', '--data-dir', join(directory, 'target')]);
-  await source.untilWhole();
-  const { port } = source.nodes[0]!;
+  const { port } = source;
   await untilShards(port, 3);
-  await untilShards(target.nodes[0]!.port, 2);
+  await untilShards(target.port, 2);
   await source.client(0).function('LOAD', LIBRARY);
   await run(
     port,
@@ -92,55 +59,49 @@ beforeAll(async () => {
     'BF.INSERT large-bloom CAPACITY 1000000 ITEMS a b',
   );
 });
-afterAll(async () => {
-  await Promise.all([source?.stop(), target?.stop()]);
-  rmSync(directory, { recursive: true, force: true });
-});
 beforeEach(async () => {
-  await run(target.nodes[0]!.port, 'FLUSHALL', 'FUNCTION FLUSH');
-  const shards = (await shardsField(source.nodes[0]!.port, 'shards')) as Reply[];
+  await run(target.port, 'FLUSHALL', 'FUNCTION FLUSH');
+  const shards = (await shardsField(source.port, 'shards')) as Reply[];
   const votes = ({ name }: TestNode): number =>
     shards.filter(shard => String(fieldOf(shard, 'voters')).includes(name)).length;
   partial = source.nodes.toSorted((a, b) => votes(a) - votes(b))[0]!;
   expect(votes(partial)).toBeLessThan(shards.length);
 });
 
-const intoTarget = (...args: readonly string[]) => coterie([...args, '-p', `${target.nodes[0]!.port}`]);
-
-async function expectCopy(...args: readonly string[]): Promise<void> {
-  const { status, stdout, stderr } = await intoTarget(...args);
+async function expectCopy(command: string, ...args: readonly string[]): Promise<void> {
+  const { status, stdout, stderr } = await target.cli(command, ...args);
   expect([status, stdout], stderr).toEqual([
     0,
     expect.stringMatching(/^keyspace 0 \S+ 300 keys\nkeyspace 5 \S+ 7 keys\n/),
   ]);
   const { port } = source.nodes.find(({ isRunning }) => isRunning)!;
-  expect(await run(target.nodes[0]!.port, ...READS)).toEqual(await run(port, ...READS));
+  expect(await run(target.port, ...READS)).toEqual(await run(port, ...READS));
 }
 
 it('the backups of all nodes restore a sharded keyspace, and those that lack slots are refused', async () => {
-  expect(await coterie(['backup', '-p', `${partial.port}`, '--all', 'all'])).toMatchObject({ status: 0 });
-  const pathOf = ({ name }: TestNode): string => join(directory, 'all', name);
-  expect(await intoTarget('restore', '--from', pathOf(partial))).toEqual({
+  expect(await partial.cli('backup', '--all', 'all')).toMatchObject({ status: 0 });
+  const pathOf = ({ name }: TestNode): string => join(source.directory, 'all', name);
+  expect(await target.cli('restore', '--from', pathOf(partial))).toEqual({
     status: 1,
     stdout: '',
     stderr: expect.stringMatching(/^coterie: the backups lack slots [-,\d]+ of keyspace 0: add those of n.*\n$/),
   });
-  expect(await intoTarget('restore', '--partial', '--from', pathOf(partial))).toEqual({
+  expect(await target.cli('restore', '--partial', '--from', pathOf(partial))).toEqual({
     status: 1,
     stdout: expect.stringContaining('left out'),
     stderr: expect.stringContaining('the backups lack slots'),
   });
   await expectCopy('restore', '--from', ...source.nodes.map(pathOf));
-  await run(target.nodes[0]!.port, 'SELECT 5', 'FT.ALTER numbers SCHEMA ADD $[1] NUMERIC');
-  expect(await intoTarget('restore', '--from', ...source.nodes.map(pathOf))).toMatchObject({
+  await run(target.port, 'SELECT 5', 'FT.ALTER numbers SCHEMA ADD $[1] NUMERIC');
+  expect(await target.cli('restore', '--from', ...source.nodes.map(pathOf))).toMatchObject({
     status: 1,
     stderr: expect.stringContaining('not restored: search index "numbers" of database 5 (the name is in use'),
   });
 });
 
 it('a node that lacks shards exports all of them', async () => {
-  const path = join(directory, 'export.rdb');
-  expect(await coterie(['export', '-p', `${partial.port}`, path])).toMatchObject({ status: 0 });
+  const path = join(source.directory, 'export.rdb');
+  expect(await partial.cli('export', path)).toMatchObject({ status: 0 });
   await expectCopy('import', path);
 });
 
@@ -148,7 +109,7 @@ it('a node that lacks shards is the source of an import', () =>
   expectCopy('import', `redis://127.0.0.1:${partial.port}`));
 
 it('a backup fails if slots have moved meanwhile', async () => {
-  const { port } = target.nodes[0]!;
+  const { port } = target;
   const proxy = await proxyTo(port, 'BACKUP', async (batch, node) => {
     await reshard(port, 3);
     node.write(batch);
@@ -160,7 +121,7 @@ it('a backup fails if slots have moved meanwhile', async () => {
 });
 
 it('a node that lacks shards saves all of them, counts their changes, and saves them again when it stops', async () => {
-  const path = join(directory, partial.name, 'dump.rdb');
+  const path = join(source.directory, partial.name, 'dump.rdb');
   expect(await run(partial.port, 'SAVE')).toEqual(['OK']);
   await expectCopy('import', path);
   await run(partial.port, ...KEYS.map(key => `SET ${key} changed`));

@@ -2,17 +2,16 @@
 import { writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { CHECKPOINT_KEY } from '../../src/protocol/redis/key-limits.ts';
 import { RestoreTarget } from '../../src/tools/restore/restore-target.ts';
 import { collectionPart } from '../../src/tools/value-parts.ts';
 import { ValueRestorer } from '../../src/tools/value-restorer.ts';
-import { coterie } from '../cli/coterie-process.ts';
 import { aofOf, run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
-import { freePorts } from '../support/free-ports.ts';
+import { freePort } from '../support/free-ports.ts';
 import { deliverLate, proxyTo } from './request-proxy.ts';
 import { reshard, shardsField, untilShards } from './shards-of.ts';
-import { TestCluster } from './test-cluster.ts';
+import { PRESET, sharedCluster, startCluster } from './test-cluster.ts';
 
 const ITEMS = ['first', 'second', 'third'];
 
@@ -38,31 +37,27 @@ function uncertainProxy(port: number, meanwhile = async (): Promise<void> => {})
 }
 
 it('a restore continues exactly once when its keyspace becomes sharded, and is not counted as an obstacle', async () => {
-  const cluster = await TestCluster.start(1, ['--preset', 'redis']);
-  onTestFinished(() => cluster.stop());
-  const { port } = cluster.nodes[0]!;
+  const cluster = await startCluster(1, PRESET);
+  const { port } = cluster;
   await restoreList(await uncertainProxy(port, () => reshard(port, 2)));
   expect(await run(port, 'LRANGE list 0 -1', 'DBSIZE')).toEqual([ITEMS, 1]);
   expect(await shardsField(port, 'would-refuse')).toEqual([]);
 });
 
 it('a keyspace is not sharded during import --follow', async () => {
-  const cluster = await TestCluster.start(1, ['--preset', 'redis']);
-  onTestFinished(() => cluster.stop());
-  const replies = await run(cluster.nodes[0]!.port, 'SELECT 2', `SET ${CHECKPOINT_KEY} {}`);
+  const cluster = await startCluster(1, PRESET);
+  const replies = await run(cluster.port, 'SELECT 2', `SET ${CHECKPOINT_KEY} {}`);
   expect(replies).toEqual(['OK', 'OK']);
-  expect(await run(cluster.nodes[0]!.port, 'COTERIE RESHARD 0 2')).toEqual([expect.stringContaining('cut over first')]);
+  expect(await run(cluster.port, 'COTERIE RESHARD 0 2')).toEqual([expect.stringContaining('cut over first')]);
 });
 
 describe('With shards', () => {
-  let cluster: TestCluster;
+  const cluster = sharedCluster(1, [PRESET, '--shards', '3']);
   let port: number;
   beforeAll(async () => {
-    cluster = await TestCluster.start(1, ['--preset', 'redis', '--shards', '3']);
-    port = cluster.nodes[0]!.port;
+    port = cluster.port;
     await untilShards(port, 3);
   });
-  afterAll(() => cluster?.stop());
   beforeEach(() => run(port, 'FLUSHALL'));
 
   it('a part with an unknown outcome is added once', async () => {
@@ -94,14 +89,7 @@ describe('With shards', () => {
 
   it('import --follow is refused before it deletes anything', async () => {
     await run(port, 'SET k v');
-    const { status, stderr } = await coterie([
-      'import',
-      '-p',
-      `${port}`,
-      '--follow',
-      '--replace',
-      `redis://127.0.0.1:${port}`,
-    ]);
+    const { status, stderr } = await cluster.cli('import', '--follow', '--replace', `redis://127.0.0.1:${port}`);
     expect([status, stderr]).toEqual([
       1,
       expect.stringMatching(/^coterie: import --follow needs a keyspace with one shard.*\n$/),
@@ -117,7 +105,7 @@ it('the first load replays commands across slots, and the keyspace is sharded af
     join(dir, 'appendonly.aof'),
     Buffer.concat([aofOf('SET a 0'), ...Array(5_000).fill(rotation), aofOf('SWAPDB 0 1')]),
   );
-  const [port] = (await freePorts(1)) as [number];
+  const port = await freePort();
   await new ServerProcess(dir, port, '--appendonly', 'yes', '--shards', '2').ready();
   await untilShards(port, 2);
   expect(await run(port, 'DBSIZE', 'SELECT 1', 'GET a')).toEqual([0, 'OK', '5000']);

@@ -2,29 +2,22 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { isLong, SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { sharedCluster, untilConverged } from './test-cluster.ts';
 
 const COUNT = "redis.call('set', KEYS[1], 0, 'PX', 900000, 'NX') return redis.call('incr', KEYS[1])";
 
-let cluster: TestCluster;
-
-beforeAll(async () => {
-  cluster = await TestCluster.start(3, ['--maxmemory', '64mb']);
-});
-afterAll(() => cluster.stop());
-
-const clientsOf = (db: number): readonly Redis[] => cluster.nodes.map((_, i) => cluster.client(i, db));
+const cluster = sharedCluster(3, ['--maxmemory', '64mb']);
 
 it.each([0, 1])('simultaneous scripts through all nodes count exactly in database %i', async db => {
-  const calls = clientsOf(db).flatMap(client => Array.from({ length: 50 }, () => client.eval(COUNT, 1, 'hits')));
+  const calls = cluster.clients(db).flatMap(client => Array.from({ length: 50 }, () => client.eval(COUNT, 1, 'hits')));
   expect(new Set(await Promise.all(calls))).toEqual(new Set(calls.map((_, i) => i + 1)));
 });
 
 it.each([0, 1])('one of three simultaneous SET NX wins in database %i', async db => {
-  const clients = clientsOf(db);
+  const clients = cluster.clients(db);
   for (let round = 0; round < 30; round++) {
     const replies = await Promise.all(clients.map(client => client.set(`lock:${round}`, 'mine', 'NX')));
     expect(replies.filter(reply => reply === 'OK')).toHaveLength(1);
@@ -32,7 +25,7 @@ it.each([0, 1])('one of three simultaneous SET NX wins in database %i', async db
 });
 
 it('commands on several slots, scripts that publish and SCRIPT LOAD work through any node', async () => {
-  const [a, b, c] = clientsOf(0) as [Redis, Redis, Redis];
+  const [a, b, c] = cluster.clients(0) as [Redis, Redis, Redis];
   await Promise.all([a.pfadd('monday', 'x', 'y'), b.pfadd('tuesday', 'y', 'z'), c.setbit('active', 3, 1)]);
   expect([await c.pfmerge('week', 'monday', 'tuesday'), await a.pfcount('week', 'monday')]).toEqual(['OK', 3]);
   expect(await b.bitop('OR', 'anyone', 'active', 'absent')).toBe(1);
@@ -48,7 +41,9 @@ it('the messages of scripts on one key arrive in commit order, through all nodes
   subscriber.on('message', (_, message) => heard.push(Number(message)));
   await subscriber.subscribe('counted');
   const script = "redis.call('publish', 'counted', redis.call('incr', KEYS[1]))";
-  await Promise.all(clientsOf(0).flatMap(client => Array.from({ length: 20 }, () => client.eval(script, 1, 'count'))));
+  await Promise.all(
+    cluster.clients(0).flatMap(client => Array.from({ length: 20 }, () => client.eval(script, 1, 'count'))),
+  );
   await expect.poll(() => heard).toEqual(Array.from({ length: 60 }, (_, i) => i + 1));
   await subscriber.unsubscribe();
 });
@@ -84,10 +79,9 @@ it('a read sees a large write at the first owner after more writes than a sessio
 });
 
 it.each([0, 1])('changes to a large bitmap are replicated without the rest of it in database %i', SLOW, async db => {
-  const clients = clientsOf(db);
+  const clients = cluster.clients(db);
   const bytes = 1_200_000;
-  const converged = () =>
-    until('the replicas agree', async () => (await clients[0]!.call('coterie', 'converged', db)) === 0);
+  const converged = () => untilConverged(clients[0]!, db);
   const written = (): number =>
     cluster.nodes.reduce(
       (sum, { pid }) => sum + Number(/wchar: (\d+)/.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))![1]),
@@ -106,7 +100,7 @@ it.each([0, 1])('changes to a large bitmap are replicated without the rest of it
 
 describe.each(isLong ? [0, 1, 2] : [1, 2])('in database %i', SLOW, db => {
   it('a transaction with large values reaches all nodes', async () => {
-    const clients = clientsOf(db);
+    const clients = cluster.clients(db);
     const value = Buffer.alloc(3 << 20, 'abc');
     for (const [i, client] of clients.entries()) {
       const [a, b] = [`{large${i}}a`, `{large${i}}b`];

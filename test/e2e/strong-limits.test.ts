@@ -1,14 +1,11 @@
 // @module-tag slow
 // @module-tag heavy
 
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
 import type { ChainableCommander } from 'ioredis';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { isLong, LONG_ONLY } from '../support/long.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { ON_DISK, sharedCluster } from './test-cluster.ts';
 
 const DB = 3;
 
@@ -26,22 +23,14 @@ async function errorsOf(commands: ChainableCommander): Promise<readonly string[]
 }
 
 describe('Three nodes with a strong keyspace on disk', () => {
-  const directory = temporaryDirectory();
-  let cluster: TestCluster;
+  const cluster = sharedCluster(3, ['--redelivery-window', '2s', ON_DISK]);
   const configure = (setting: string, value: string): Promise<unknown> =>
     Promise.all([0, 1, 2].map(node => cluster.client(node).config('SET', setting, value)));
 
-  beforeAll(async () => {
-    cluster = await TestCluster.start(3, name => ['--redelivery-window', '2s', '--data-dir', join(directory, name)]);
-  });
   beforeEach(async () => {
     await configure('maxmemory', '0');
     await configure('maxmemory-policy', 'noeviction');
     await cluster.client(0, DB).flushdb();
-  });
-  afterAll(async () => {
-    await cluster.stop();
-    rmSync(directory, { recursive: true });
   });
 
   it('run all of a transaction or none of it while memory fills up', async () => {
@@ -132,8 +121,7 @@ describe('Three nodes with a strong keyspace on disk', () => {
     await until('jobs are being delivered', () => done.length > 50);
     expect(await cluster.nodes[2]!.end('SIGTERM')).toBe(0);
     await workers;
-    cluster.nodes[2]!.start();
-    await cluster.untilWhole();
+    await cluster.start([cluster.nodes[2]!]);
     // Once the job of a later crash is back, any job of the first process would be back too.
     await other.rpush('marker', 'm');
     await cluster.client(1, DB).blpop('marker', 0);

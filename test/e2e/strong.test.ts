@@ -1,14 +1,12 @@
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
-import { Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Redis } from 'ioredis';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { randomBelow } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { type ClientOperation, checkLinearizability } from '../../src/sim/checkers/linearizability.ts';
 import { LONG_ONLY, SLOW } from '../support/long.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
-import { SHORT_TIMEOUT, TestCluster, type TestNode } from './test-cluster.ts';
+import { HistoryClient, isError } from './history-client.ts';
+import { ON_DISK, SHORT_TIMEOUT, sharedCluster, type TestNode } from './test-cluster.ts';
 
 /** The full test runs 300 seconds; `npm test` runs fewer. */
 const SECONDS = Number(process.env['STRONG_SECONDS'] ?? 5);
@@ -35,32 +33,9 @@ class RecordingClient {
 
   async run(isOver: () => boolean): Promise<void> {
     for (let connection = 0; !isOver(); connection++) {
-      const client = new Redis(this.#node.port, '127.0.0.1', {
-        db: 3,
-        maxRetriesPerRequest: 0,
-        autoResendUnfulfilledCommands: false,
-        enableOfflineQueue: false,
-        retryStrategy: () => null,
-      });
-      client.on('error', () => {});
-      await until('it is connected', () => client.status === 'ready' || client.status === 'end');
-      while (client.status === 'ready' && !isOver())
-        await this.runOne(client, `${this.#name}.${connection}`, this.#draw());
-      client.disconnect();
-    }
-  }
-
-  async runOne(client: Redis, connection: string, command: readonly string[]): Promise<void> {
-    const at = this.#history.length;
-    const sent = { connection, command, queued: [], sentMs: performance.now() };
-    this.#history.push({ ...sent, repliedMs: undefined, reply: undefined });
-    try {
-      const reply = (await client.call(command[0]!, command.slice(1))) as string | number | null;
-      this.#history[at] = { ...sent, repliedMs: performance.now(), reply };
-    } catch (error) {
-      const { name, message } = error as Error;
-      if (name === 'ReplyError')
-        this.#history[at] = { ...sent, repliedMs: performance.now(), reply: { error: message } };
+      const client = await HistoryClient.connect(this.#node, 3, `${this.#name}.${connection}`, this.#history);
+      while (client.isConnected && !isOver()) await client.call(...this.#draw());
+      client.close();
     }
   }
 
@@ -83,28 +58,12 @@ describe('a strong keyspace on three nodes with disks', () => {
 });
 
 function testStrongKeyspace(reads: string): void {
-  let directory: string;
-  let cluster: TestCluster;
+  const cluster = sharedCluster(3, [SHORT_TIMEOUT, '--reads', reads, '--fault-commands', 'yes', ON_DISK]);
   const history: ClientOperation[] = [];
   const killedMs: number[] = [];
 
   beforeAll(async () => {
-    directory = temporaryDirectory();
-    cluster = await TestCluster.start(3, name => [
-      ...SHORT_TIMEOUT,
-      '--reads',
-      reads,
-      '--fault-commands',
-      'yes',
-      '--data-dir',
-      join(directory, name),
-    ]);
     await until('it has a leader', async () => (await cluster.client(0, 3).set('ready', '1')) === 'OK');
-  });
-
-  afterAll(async () => {
-    await cluster?.stop();
-    rmSync(directory, { recursive: true, force: true });
   });
 
   it(
@@ -125,7 +84,7 @@ function testStrongKeyspace(reads: string): void {
       isOver = true;
       await Promise.all(runs);
       const keys = new Set(history.map(({ command }) => command[1]!));
-      for (const key of keys) await witnesses[0]!.runOne(cluster.client(0, 3), 'last', ['GET', key]);
+      for (const key of keys) await new HistoryClient(cluster.client(0, 3), 'last', history).call('GET', key);
       console.info(`${succeeded()} commands; writes went on ${longestOutageMs().toFixed(0)} ms after a kill at most`);
       const { verdict, explanation } = checkLinearizability(history);
       expect(explanation).toBe('');
@@ -135,7 +94,7 @@ function testStrongKeyspace(reads: string): void {
   );
 
   it('has no stale read at a voter that was stopped while the others went on', SLOW, async () => {
-    const clients = cluster.nodes.map((_, i) => cluster.client(i, 3));
+    const clients = cluster.clients(3);
     const localReads = async (client: Redis): Promise<number> =>
       ((await client.call('COTERIE', 'GROUPS')) as number[][])[0]!.at(-1)!;
     // Each node in turn, twice, so that the leader is among them.
@@ -173,8 +132,7 @@ function testStrongKeyspace(reads: string): void {
       killedMs.push(performance.now());
       await node.end('SIGKILL');
       await pass(PAUSE_MS);
-      node.start();
-      await cluster.untilWhole();
+      await cluster.start([node]);
     } else if (round % 3 === 1) {
       node.signal('SIGSTOP');
       await pass(PAUSE_MS);
@@ -212,8 +170,4 @@ function testStrongKeyspace(reads: string): void {
     const endMs = performance.now() + ms;
     return until('time has passed', () => performance.now() >= endMs);
   }
-}
-
-function isError(reply: ClientOperation['reply']): boolean {
-  return typeof reply === 'object' && reply !== null && 'error' in reply;
 }

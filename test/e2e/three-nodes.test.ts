@@ -1,19 +1,14 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { Cluster } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { hasRedisCli, REDIS_CLI } from '../commands/redis-process.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { sharedCluster } from './test-cluster.ts';
 
 describe('three nodes on one machine', () => {
-  let cluster: TestCluster;
-
-  beforeAll(async () => {
-    cluster = await TestCluster.start(3);
-  });
-  afterAll(() => cluster.stop());
+  const cluster = sharedCluster(3);
 
   it.each([0, 1])('a key set at one node is read at every other, in keyspace %i', async db => {
     expect(await cluster.client(0, db).set('k', `v${db}`)).toBe('OK');
@@ -155,7 +150,7 @@ describe('three nodes on one machine', () => {
   });
 
   it('ioredis.Cluster finds every node and works', async () => {
-    const client = new Cluster([{ host: '127.0.0.1', port: cluster.nodes[0]!.port }], {
+    const client = new Cluster([{ host: '127.0.0.1', port: cluster.port }], {
       redisOptions: { maxRetriesPerRequest: 2 },
     });
     const keys = Array.from({ length: 200 }, (_, i) => `cluster:${i}`);

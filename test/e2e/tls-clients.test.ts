@@ -2,26 +2,24 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { Cluster, Redis } from 'ioredis';
 import { createClient, createCluster } from 'redis';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
 import { hasRedisTls, REDIS_CLI } from '../commands/redis-process.ts';
 import { Authority } from '../io/tls/authority.ts';
 import { SLOW } from '../support/long.ts';
-import { TestCluster } from './test-cluster.ts';
+import { sharedCluster } from './test-cluster.ts';
 
 const authority = new Authority();
 const tls = authority.clientOptions();
 const LOGIN = { username: 'app', password: 'secret' };
 const KEYS = Array.from({ length: 20 }, (_, i) => `key-${i}`);
 
-let cluster: TestCluster;
+const cluster = sharedCluster(2, [], { authority });
 let first: { host: string; port: number };
 beforeAll(async () => {
-  cluster = await TestCluster.startWithTls(2, authority);
   await cluster.admitOnly(LOGIN);
-  first = { host: '127.0.0.1', port: cluster.nodes[0]!.port };
+  first = { host: '127.0.0.1', port: cluster.port };
 });
-afterAll(() => cluster.stop());
 
 interface Strings {
   set(key: string, value: string): Promise<unknown>;

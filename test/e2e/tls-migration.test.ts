@@ -1,14 +1,13 @@
 // @module-tag slow
 // @module-tag heavy
 import { connect } from 'node:net';
-import { join } from 'node:path';
 import { Cluster, type Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
 import { MAGIC } from '../../src/io/bus/handshake-wire.ts';
 import { sendRequests } from '../../src/tools/redis-client/resp-client.ts';
 import { Authority } from '../io/tls/authority.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
-import { flagsOf, TestCluster } from './test-cluster.ts';
+import { flagsOf, ON_DISK, startCluster, type TestCluster } from './test-cluster.ts';
 
 const authority = new Authority();
 const QUORUM = 1;
@@ -32,7 +31,7 @@ class Writer {
 
   /** Uses new connections from now on. */
   connect(): void {
-    this.#clients = this.#cluster.nodes.map((_, index) => this.#cluster.client(index, this.db));
+    this.#clients = this.#cluster.clients(this.db);
   }
 
   untilMore(): Promise<void> {
@@ -54,12 +53,9 @@ class Writer {
 }
 
 it('a cluster moves to TLS node by node, accepts writes throughout, and loses none', async () => {
-  const cluster = await TestCluster.start(3, name => ['--data-dir', join(authority.directory, name)]);
+  const cluster = await startCluster(3, ON_DISK);
   const writers = [QUORUM, STRONG].map(db => new Writer(cluster, db));
-  onTestFinished(async () => {
-    await Promise.all(writers.map(writer => writer.stop()));
-    await cluster.stop();
-  });
+  onTestFinished(async () => void (await Promise.all(writers.map(writer => writer.stop()))));
   const restartEach = async (settings: Readonly<Record<string, string>>): Promise<void> => {
     for (const node of cluster.nodes) {
       await node.end('SIGTERM');
@@ -81,7 +77,7 @@ it('a cluster moves to TLS node by node, accepts writes throughout, and loses no
     await writer.stop();
     expect(await cluster.client(0, writer.db).mget(writer.acknowledged)).toEqual(writer.acknowledged);
   }
-  const first = { host: '127.0.0.1', port: cluster.nodes[0]!.port };
+  const first = { host: '127.0.0.1', port: cluster.port };
   expect(String(await sendRequests(first, [['PING']], DEADLINE_MS))).toContain('this port takes only TLS');
   const plainLink = connect(cluster.nodes[0]!.busPort, first.host).end(MAGIC);
   expect(String(await plainLink.toArray())).toContain('this port takes only TLS');

@@ -1,29 +1,14 @@
 // @module-tag slow
 
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
-import type { Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
+import { infoField } from '../support/clients.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { ON_DISK, sharedCluster } from './test-cluster.ts';
 
 describe('Three nodes with disks', () => {
-  const directory = temporaryDirectory();
-  let cluster: TestCluster;
-
-  beforeAll(async () => {
-    // Only WAITAOF flushes the batched keyspaces.
-    cluster = await TestCluster.start(3, name => ['--data-dir', join(directory, name), '--flush-interval', '60s']);
-  });
-  afterAll(async () => {
-    await cluster.stop();
-    rmSync(directory, { recursive: true });
-  });
-
-  const field = async (client: Redis, name: string): Promise<string | undefined> =>
-    new RegExp(`^${name}:(.*)\\r$`, 'm').exec(await client.info('all'))?.[1];
+  // Only WAITAOF flushes the batched keyspaces.
+  const cluster = sharedCluster(3, [ON_DISK, '--flush-interval', '60s']);
 
   it.each([0, 3])('count the rejected and the failed calls of each command in database %d', async db => {
     const client = cluster.client(0, db);
@@ -32,12 +17,12 @@ describe('Three nodes with disks', () => {
     const calls = [['INCR'], ['INCR', 'text'], ['INCR', 'text'], ['INCR', 'n'], ['ECHO'], ['TIME'], ['SELECT', 'x']];
     for (const [name, ...args] of calls) await client.call(name!, ...args).catch(() => {});
     await client.multi().incr('n').exec();
-    expect(await field(client, 'cmdstat_incr')).toMatch(/,rejected_calls=1,failed_calls=2$/);
-    expect(await field(client, 'cmdstat_echo')).toBe(
+    expect(await infoField(client, 'cmdstat_incr')).toMatch(/,rejected_calls=1,failed_calls=2$/);
+    expect(await infoField(client, 'cmdstat_echo')).toBe(
       'calls=0,usec=0,usec_per_call=0.00,rejected_calls=1,failed_calls=0',
     );
-    expect(await field(client, 'cmdstat_time')).toMatch(/^calls=1,.*,rejected_calls=0,failed_calls=0$/);
-    expect(await field(client, 'cmdstat_select')).toMatch(/^calls=1,.*,rejected_calls=0,failed_calls=1$/);
+    expect(await infoField(client, 'cmdstat_time')).toMatch(/^calls=1,.*,rejected_calls=0,failed_calls=0$/);
+    expect(await infoField(client, 'cmdstat_select')).toMatch(/^calls=1,.*,rejected_calls=0,failed_calls=1$/);
   });
 
   it.each([0, 3])('rank keys by their bytes with HOTKEYS in database %d, after their client has left', async db => {
@@ -61,7 +46,7 @@ describe('Three nodes with disks', () => {
     const client = cluster.client(0, 3);
     await client.set('text', 'x');
     await expect(client.blpop('text', 0)).rejects.toThrow('WRONGTYPE');
-    expect(await field(client, 'cmdstat_blpop')).toMatch(/^calls=1,.*,failed_calls=1$/);
+    expect(await infoField(client, 'cmdstat_blpop')).toMatch(/^calls=1,.*,failed_calls=1$/);
   });
 
   it('answer MODULE LIST, and MEMORY STATS with the memory of the keys', async () => {
@@ -91,11 +76,9 @@ describe('Three nodes with disks', () => {
     await client.set('k', 'v');
     expect(await client.call('WAITAOF', 1, 0, 0)).toEqual([1, 2]);
     await cluster.nodes[2]!.end('SIGKILL');
-    await until('n3 is missed', async () => (await field(client, 'nodes_alive')) === '2');
+    await until('n3 is missed', async () => (await infoField(client, 'nodes_alive')) === '2');
     expect(await client.call('WAITAOF', 1, 0, 0)).toEqual([1, 1]);
-    for (const node of cluster.nodes) await node.end('SIGKILL');
-    for (const node of cluster.nodes) node.start();
-    await cluster.untilWhole();
+    await cluster.restart('SIGKILL');
     expect(await cluster.client(0, 0).get('k')).toBe('v');
   });
 });

@@ -1,31 +1,28 @@
 // The options of `coterie restore` for a cluster whose clients have written since the backup.
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startNode as startEmbedded } from '../../src/index.ts';
 import { unlessExists } from '../../src/tools/restore/only-missing.ts';
 import { RestoreTarget } from '../../src/tools/restore/restore-target.ts';
-import { coterie } from '../cli/coterie-process.ts';
-import { run, temporaryDir } from '../cli/server-process.ts';
+import { failure } from '../cli/coterie-process.ts';
+import { run } from '../cli/server-process.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { backupMaker } from '../tools/backup/backups.ts';
 import { proxyTo } from './request-proxy.ts';
 import { reshard } from './shards-of.ts';
-import { TestCluster } from './test-cluster.ts';
+import { type Flags, ON_DISK, startCluster, withConfig } from './test-cluster.ts';
 
 /** More than one command of a restore adds. */
 const MANY = Array.from({ length: 2_001 }, (_, i) => `element ${i}`);
 
-async function startNode(...flags: readonly string[]) {
-  const cluster = await TestCluster.start(1, ['--data-dir', join(temporaryDir(), 'data'), ...flags]);
-  onTestFinished(() => cluster.stop());
-  const { port } = cluster.nodes[0]!;
+async function startNode(flags: Flags = []) {
+  const cluster = await startCluster(1, [ON_DISK, flags]);
+  const { port } = cluster;
   /** @returns a function that restores the backup. A later `-p` overrides the node's port. */
   const backUp = async () => {
-    const path = String(await cluster.client(0).call('COTERIE', 'BACKUP', 'before'));
-    return (...args: readonly string[]) => coterie(['restore', '--from', path, '-p', String(port), ...args]);
+    const path = await cluster.backUp('before');
+    return (...args: readonly string[]) => cluster.cli('restore', '--from', path, ...args);
   };
   return { port, backUp, client: (db: number): Redis => cluster.client(0, db) };
 }
@@ -77,9 +74,8 @@ describe('--only-missing', () => {
   });
 
   async function expectNewKeysKept(policy: string, ttl: string, shards = 1): Promise<void> {
-    const config = join(temporaryDir(), 'coterie.yaml');
-    writeFileSync(config, `keyspaces: [{ db: 0, name: only, policy: ${policy}, ttl: ${ttl} }]`);
-    const { port, client, backUp } = await startNode('--config', config);
+    const config = `keyspaces: [{ db: 0, name: only, policy: ${policy}, ttl: ${ttl} }]`;
+    const { port, client, backUp } = await startNode(withConfig(config));
     if (shards > 1) await reshard(port, shards);
     const application = client(0);
     const keys = ['string', 'small', 'large'];
@@ -144,12 +140,10 @@ describe('--only-missing', () => {
   const maker = backupMaker();
 
   it('refuses a database whose writes several nodes decide, before it writes to any', SLOW, async () => {
-    const cluster = await TestCluster.start(2);
-    onTestFinished(() => cluster.stop());
+    const cluster = await startCluster(2);
     const path = await maker.make([0, 1, 2].map(db => ({ db, key: 'a', stamp: 1, value: 'old' })));
-    const restore = (...args: readonly string[]) =>
-      coterie(['restore', '--from', path, '-p', String(cluster.nodes[0]!.port), '--only-missing', ...args]);
-    const refusal = (db: number) => ({ status: 1, stderr: expect.stringContaining(`the writes to database ${db}`) });
+    const restore = (...args: readonly string[]) => cluster.cli('restore', '--from', path, '--only-missing', ...args);
+    const refusal = (db: number) => failure(`the writes to database ${db}`);
     expect(await restore()).toMatchObject(refusal(2));
     expect(await restore('--db', '1', '--to-db', '2')).toMatchObject(refusal(2));
     const [eventual, quorum] = [cluster.client(1, 0), cluster.client(1, 1)];

@@ -1,14 +1,15 @@
 import { chmodSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Redis } from 'ioredis';
+import type { Redis } from 'ioredis';
 import { createClient } from 'redis';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { SystemAclFile } from '../../src/io/config/system-acl-file.ts';
 import { CoterieProcess } from '../cli/coterie-process.ts';
+import { clientOf } from '../support/clients.ts';
 import { SLOW } from '../support/long.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { ON_DISK, sharedCluster } from './test-cluster.ts';
 
 const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -20,26 +21,14 @@ function fileWith(name: string, content: string | Buffer): string {
 
 describe('Three nodes with disks and an aclfile', () => {
   const FILE = 'user ann on >Zoë ~ann:* +@all -migrate -module +psync\n';
-  let cluster: TestCluster;
-
-  beforeAll(async () => {
-    cluster = await TestCluster.start(3, name => [
-      '--data-dir',
-      join(directory, name),
-      '--aclfile',
-      fileWith(`${name}.acl`, FILE),
-    ]);
-  });
-  afterAll(() => cluster?.stop());
+  const cluster = sharedCluster(3, ({ name }) => [ON_DISK, '--aclfile', fileWith(`${name}.acl`, FILE)]);
 
   function as(username: string, password: string, node: number): Redis {
-    const client = new Redis({ port: cluster.nodes[node]!.port, username, password, retryStrategy: () => null });
-    onTestFinished(() => client.disconnect());
-    return client.on('error', () => {});
+    return clientOf(cluster.nodes[node]!.port, { username, password, retryStrategy: () => null }).on('error', () => {});
   }
 
   it('keep the cache of node-redis fresh, whichever node is written to', SLOW, async () => {
-    const url = `redis://127.0.0.1:${cluster.nodes[0]!.port}/1`;
+    const url = `redis://127.0.0.1:${cluster.port}/1`;
     const client = await createClient({ url, RESP: 3, clientSideCache: {} }).connect();
     onTestFinished(() => client.destroy());
     await cluster.client(1, 1).set('price', '1');
@@ -63,9 +52,7 @@ describe('Three nodes with disks and an aclfile', () => {
   it('have the users that they have acknowledged after all were killed', SLOW, async () => {
     await cluster.client(0).call('ACL', 'SETUSER', 'bob', 'on', '>b', '+ping', '+info');
     await cluster.client(0).call('ACL', 'SETUSER', 'ann', '-get');
-    await Promise.all(cluster.nodes.map(node => node.end('SIGKILL')));
-    for (const node of cluster.nodes) node.start();
-    await cluster.untilWhole();
+    await cluster.restart('SIGKILL');
     expect(await as('bob', 'b', 2).ping()).toBe('PONG');
     await expect(as('ann', 'Zoë', 1).get('ann:1')).rejects.toThrow(/^NOPERM/);
   });

@@ -5,14 +5,14 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
 import { times } from '../search/vector/model.ts';
-import { freePorts } from '../support/free-ports.ts';
+import { freePort } from '../support/free-ports.ts';
 import { until } from '../support/until.ts';
 
 const CREATE = 'FT.CREATE i SCHEMA v VECTOR HNSW 8 TYPE UINT8 DIM 5 DISTANCE_METRIC L2 EF_CONSTRUCTION 24';
 const FIND = 'FT.SEARCH i *=>[KNN\t1\t@v\t$q\tEF_RUNTIME\t50] PARAMS 2 q 10077 NOCONTENT DIALECT 2';
 
 it('A server saves a graph when it stops, reuses it, and rebuilds a damaged one', async () => {
-  const [dir, port] = [temporaryDir(), (await freePorts(1))[0]!];
+  const [dir, port] = [temporaryDir(), await freePort()];
   /** @returns the graph's file after the server has stopped. */
   const serve = async (...lines: readonly string[]) => {
     const server = await new ServerProcess(dir, port, '--appendonly', 'yes').ready();

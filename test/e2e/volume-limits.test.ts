@@ -9,7 +9,7 @@ import { preallocatedSegmentsIn } from '../../src/io/disk/space/preallocated-seg
 import { temporaryDir } from '../cli/server-process.ts';
 import { mayFormat, mayMount, SmallFileSystem } from '../support/small-file-system.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { startCluster, type TestCluster } from './test-cluster.ts';
 
 const MIB = 1 << 20;
 const VALUE = randomBytes(20_000);
@@ -21,8 +21,7 @@ function mount(bytes: number, format?: 'ext4' | 'btrfs'): SmallFileSystem {
 }
 
 async function startIn(path: string): Promise<TestCluster> {
-  const cluster = await TestCluster.start(1, ['--data-dir', join(path, 'data')]);
-  onTestFinished(() => cluster.stop());
+  const cluster = await startCluster(1, ['--data-dir', join(path, 'data')]);
   await until('it has its reserve', () => preallocatedSegmentsIn(join(path, 'data/store')).length > 1);
   return cluster;
 }
@@ -45,9 +44,7 @@ async function expectFullDisk(
   expect(await client.del('k0')).toBe(1);
   // Each start needs a new file.
   for (let restarts = 0; restarts < 4; restarts++) {
-    await node.end('SIGKILL');
-    node.start();
-    await cluster.untilWhole();
+    await cluster.restart('SIGKILL', [node]);
   }
   const restarted = cluster.client(0, 3);
   expect(await restarted.dbsize()).toBe(count - 2);

@@ -1,13 +1,8 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { TestCluster } from './test-cluster.ts';
+import { describe, expect, it } from 'vitest';
+import { sharedCluster } from './test-cluster.ts';
 
 describe('CLIENT LIST', () => {
-  let cluster: TestCluster;
-
-  beforeAll(async () => {
-    cluster = await TestCluster.start(1);
-  });
-  afterAll(() => cluster.stop());
+  const cluster = sharedCluster(1);
 
   it('shows what a command waits for, and only while it waits', async () => {
     const [admin, client] = [cluster.client(0), cluster.client(0)];

@@ -1,6 +1,14 @@
 import { Redis } from 'ioredis';
-import { RedisProcess } from '../commands/redis-process.ts';
+import { onTestFinished } from 'vitest';
+import { REDIS_SERVER, RedisProcess } from '../commands/redis-process.ts';
 import { freePorts } from '../support/free-ports.ts';
+
+/** Starts a `RedisServer` that lasts until the end of the current test. */
+export async function startRedis(options?: readonly string[], executable?: string): Promise<RedisServer> {
+  const redis = await RedisServer.start(options, executable);
+  onTestFinished(() => redis.stop());
+  return redis;
+}
 
 /** A Redis on a TCP port, with a user that has only the permissions of a replica. */
 export class RedisServer {
@@ -15,11 +23,11 @@ export class RedisServer {
   }
 
   /** @param executable by default the Redis 7 of the other tests. */
-  static async start(options: readonly string[] = [], executable?: string): Promise<RedisServer> {
+  static async start(options: readonly string[] = [], executable = REDIS_SERVER): Promise<RedisServer> {
     const [port] = await freePorts(1);
     const own = ['--port', `${port}`, '--bind', '127.0.0.1', '--enable-debug-command', 'yes', '--hz', '200'];
-    const start = executable === undefined ? RedisProcess.start : RedisProcess.startProgram.bind(undefined, executable);
-    const server = new RedisServer(port!, await start(...own, '--repl-diskless-sync-delay', '0', ...options));
+    const process = await RedisProcess.startProgram(executable, ...own, '--repl-diskless-sync-delay', '0', ...options);
+    const server = new RedisServer(port!, process);
     await server.client.acl('SETUSER', 'replica', 'on', '>secret', '+psync', '+replconf', '+ping');
     return server;
   }

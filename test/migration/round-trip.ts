@@ -2,11 +2,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { expect, onTestFinished } from 'vitest';
-import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
+import { startCoterie } from '../cli/coterie-process.ts';
 import { temporaryDir } from '../cli/server-process.ts';
-import { TestCluster } from '../e2e/test-cluster.ts';
-import { until } from '../support/until.ts';
-import { RedisServer } from './redis-server.ts';
+import { PRESET, startCluster } from '../e2e/test-cluster.ts';
+import { retried, until } from '../support/until.ts';
+import { type RedisServer, startRedis } from './redis-server.ts';
 import { fill, Writer } from './workload.ts';
 
 const DEADLINE_MS = 3_000_000;
@@ -29,11 +29,7 @@ export interface RoundTrip {
 export async function roundTrip({ keys, redisServer, log }: RoundTrip): Promise<number> {
   const startMs = performance.now();
   const note = (line: string): void => log(`${((performance.now() - startMs) / 1_000).toFixed(1)} s: ${line}`);
-  const [source, cluster] = await Promise.all([
-    RedisServer.start([], redisServer),
-    TestCluster.start(3, ['--preset', 'redis']),
-  ]);
-  onTestFinished(async () => void (await Promise.all([source.stop(), cluster.stop()])));
+  const [source, cluster] = await Promise.all([startRedis([], redisServer), startCluster(3, PRESET)]);
   await fill(source.client, keys);
   const hasFieldExpiry = (await source.client.command('INFO', 'HPEXPIRE'))[0] !== null;
   const writes = source.client.duplicate();
@@ -42,12 +38,9 @@ export async function roundTrip({ keys, redisServer, log }: RoundTrip): Promise<
   note(`${/redis_version:\S+/.exec(await source.client.info())} has ${keys} keys, and is being written to`);
 
   // The importer's own node dies, so the outcome of its batch in flight is unknown.
-  const leader = await leaderOf(cluster);
-  const importer = new CoterieProcess(
-    ['import', '--follow', '-p', `${cluster.nodes[leader]!.port}`, source.replicaUrl],
-    SMALL_HEAP,
-  );
-  onTestFinished(() => void importer.child.kill('SIGKILL'));
+  await retried(() => cluster.client(0).dbsize());
+  const [leader, survivor] = await cluster.leaderFirst();
+  const importer = startCoterie(['import', '--follow', '-p', `${leader.port}`, source.replicaUrl], SMALL_HEAP);
   const catchUp = async (event: string): Promise<void> => {
     const offset = await source.info('master_repl_offset');
     await until(
@@ -61,7 +54,7 @@ export async function roundTrip({ keys, redisServer, log }: RoundTrip): Promise<
   await catchUp('after the snapshot');
   expect(await source.client.call('CLIENT', 'KILL', 'TYPE', 'replica')).toBe(1);
   await catchUp('after a dropped connection');
-  await cluster.nodes[leader]!.end('SIGKILL');
+  await leader.end('SIGKILL');
   await catchUp("after a kill of Coterie's leader");
   await writer.stop();
   const peakBytes = peakMemoryOf(importer.child.pid!);
@@ -72,15 +65,13 @@ export async function roundTrip({ keys, redisServer, log }: RoundTrip): Promise<
   expect([await source.info('sync_full'), await source.info('sync_partial_ok')]).toEqual([1, 1]);
 
   const directory = temporaryDir();
-  const survivor = cluster.nodes[(leader + 1) % 3]!;
-  const exported = await coterie(['export', '-p', `${survivor.port}`, join(directory, 'dump.rdb')]);
+  const exported = await survivor.cli('export', join(directory, 'dump.rdb'));
   expect(exported.status, exported.stderr).toBe(0);
   note(`exported ${/\d+ bytes/.exec(exported.stdout)}`);
   // Valkey loads Redis's hashes with field expiries only from a server.
   const loadsFile = !(hasFieldExpiry && /valkey_version/.test(await source.client.info()));
-  const second = await RedisServer.start(loadsFile ? ['--dir', directory] : [], redisServer);
-  onTestFinished(() => second.stop());
-  if (!loadsFile) expect(await coterie(['export', '-p', `${survivor.port}`, second.url])).toMatchObject({ status: 0 });
+  const second = await startRedis(loadsFile ? ['--dir', directory] : [], redisServer);
+  if (!loadsFile) expect(await survivor.cli('export', second.url)).toMatchObject({ status: 0 });
   const digests = await Promise.all([source.digest(), second.digest()]);
   note(`DEBUG DIGEST ${digests.join(' and ')}`);
   expect(digests[1]).toBe(digests[0]);
@@ -102,18 +93,6 @@ async function beyondDigest(redis: Redis): Promise<unknown> {
     group.toSpliced(group.indexOf('entries-read'), 2),
     pending.map(([id, consumer, , deliveries]) => [id, consumer, deliveries]),
   ];
-}
-
-async function leaderOf(cluster: TestCluster): Promise<number> {
-  const client = cluster.client(0);
-  let index = -1;
-  await until('a leader', async () => {
-    await client.dbsize();
-    const [fields] = (await client.call('COTERIE', 'GROUPS')) as [unknown[]];
-    index = cluster.nodes.findIndex(({ name }) => name === fields[fields.indexOf('leader') + 1]);
-    return index >= 0;
-  });
-  return index;
 }
 
 function peakMemoryOf(pid: number): number {

@@ -9,7 +9,7 @@ it('Nodes of both versions leave and join under writes to databases 0 to 3', { t
   let writers: Writers | undefined;
   onTestFinished(async ({ task }) => {
     if (task.result?.state === 'fail') console.info(upgrading.log.join('\n'));
-    await Promise.all([writers?.stop(), upgrading.stop()]);
+    await Promise.all([writers?.stop(), upgrading.cluster.close()]);
   });
   await upgrading.start();
   writers = new Writers(upgrading.cluster, deployment);

@@ -1,12 +1,11 @@
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RedisProcess } from '../commands/redis-process.ts';
-import { TestCluster } from '../e2e/test-cluster.ts';
+import { PRESET, sharedCluster, type TestCluster, untilConverged } from '../e2e/test-cluster.ts';
 import { freePorts } from '../support/free-ports.ts';
-import { until } from '../support/until.ts';
 import { type Addresses, type Application, RunningApplication } from './application.ts';
 import { APPLICATIONS, ON_EVENTUAL, ON_REDIS } from './applications.ts';
-import { masterOf } from './leader-of.ts';
+import { masterOf } from './master-of.ts';
 import { RedisSentinel } from './redis-sentinel.ts';
 
 /** The shops do not retry, and with the default a node on a busy machine may reply UNAVAILABLE. */
@@ -59,8 +58,7 @@ async function runOnStrong(cluster: TestCluster): Promise<Answers> {
 async function runOnEventual(cluster: TestCluster): Promise<Answers> {
   const { master, addresses } = await masterOf(cluster);
   const finish = await doHalf(ON_EVENTUAL, addresses);
-  const observer = cluster.client(0);
-  await until('the replicas are equal', async () => (await observer.call('COTERIE', 'CONVERGED', 0)) === 0);
+  await untilConverged(cluster.client(0), 0);
   await master.end('SIGKILL');
   return finish();
 }
@@ -84,8 +82,8 @@ async function elementsOf(client: Redis, key: string): Promise<unknown> {
 describe('Applications that are configured for Redis Sentinel', () => {
   let redis: RedisProcess;
   let sentinel: RedisSentinel;
-  let strong: TestCluster;
-  let eventual: TestCluster;
+  const strong = sharedCluster(3, PRESET);
+  const eventual = sharedCluster(3, LONG_TIMEOUT);
   let expected: Answers;
   let expectedShops: ReadonlyMap<string, unknown>;
   let answers: Answers;
@@ -99,16 +97,12 @@ describe('Applications that are configured for Redis Sentinel', () => {
     const finishOnRedis = await doHalf(ON_REDIS, { sentinels: [sentinel.address], otherNodes });
     // A second half mostly waits for delayed jobs, so the next run starts meanwhile.
     const onRedis = finishOnRedis();
-    [strong, eventual] = await Promise.all([
-      TestCluster.start(3, ['--preset', 'redis']),
-      TestCluster.start(3, LONG_TIMEOUT),
-    ]);
     [expected, answers, eventualAnswers] = await Promise.all([onRedis, runOnStrong(strong), runOnEventual(eventual)]);
     expectedShops = await shopsAt(port!);
   }, 600_000);
   afterAll(async () => {
     await Promise.all(stopping);
-    await Promise.all([redis.stop(), sentinel.stop(), strong.stop(), eventual.stop()]);
+    await Promise.all([redis.stop(), sentinel.stop()]);
   });
 
   it.each(Object.keys(APPLICATIONS))('%s behaves under the preset as on Redis, while the leader dies', name => {

@@ -1,19 +1,14 @@
-import { join } from 'node:path';
 import { expect, it, onTestFailed, onTestFinished } from 'vitest';
-import { temporaryDir } from '../cli/server-process.ts';
-import { TestCluster } from '../e2e/test-cluster.ts';
+import { ON_DISK, startCluster } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { RunningApplication } from './application.ts';
-import { leaderOf } from './leader-of.ts';
 
 const FLAGS = ['--preset', 'redis', '--maxmemory', '8mb', '--maxmemory-policy', 'noeviction'];
 /** As with Redis, a worker cannot begin a job while the memory is full. Deleting this key ends that. */
 const BALLAST = 'x'.repeat(3 << 20);
 
 it('BullMQ completes every accepted job, although maxmemory is reached and the leader is killed meanwhile', async () => {
-  const directory = temporaryDir();
-  const cluster = await TestCluster.start(3, name => [...FLAGS, '--data-dir', join(directory, name)]);
-  onTestFinished(() => cluster.stop());
+  const cluster = await startCluster(3, [FLAGS, ON_DISK]);
   await cluster.client(0).set('ballast', BALLAST);
   const sentinels = cluster.nodes.map(({ port }) => `127.0.0.1:${port}`);
   const bullmq = new RunningApplication(
@@ -26,9 +21,9 @@ it('BullMQ completes every accepted job, although maxmemory is reached and the l
   await bullmq.untilReady();
   await bullmq.doHalf();
 
-  const leader = await leaderOf(cluster.nodes[0]!.port);
-  await cluster.nodes.find(({ name }) => name === leader)!.end('SIGKILL');
-  const survivor = cluster.client(cluster.nodes.findIndex(({ isRunning }) => isRunning));
+  const [leader, follower] = await cluster.leaderFirst();
+  await leader.end('SIGKILL');
+  const survivor = cluster.client(follower);
   await until('the new leader is full too', async () => /OOM/.test(await survivor.set('probe', 1).catch(String)));
   await until('the ballast is deleted', async () => (await survivor.del('ballast')) === 0);
 

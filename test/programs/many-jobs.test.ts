@@ -1,9 +1,6 @@
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, onTestFailed } from 'vitest';
-import { TestCluster } from '../e2e/test-cluster.ts';
+import { describe, expect, it, onTestFailed } from 'vitest';
+import { ON_DISK, PRESET, sharedCluster } from '../e2e/test-cluster.ts';
 import { isLong } from '../support/long.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { RunningApplication } from './application.ts';
 import { MANY_JOBS } from './applications.ts';
@@ -16,17 +13,7 @@ const LIMIT_MS = 600_000;
 const POLL_MS = 100;
 
 describe('Queues on three nodes with disks, each of which is killed once', () => {
-  let directory: string;
-  let cluster: TestCluster;
-
-  beforeAll(async () => {
-    directory = temporaryDirectory();
-    cluster = await TestCluster.start(3, name => ['--preset', 'redis', '--data-dir', join(directory, name)]);
-  });
-  afterAll(async () => {
-    await cluster?.stop();
-    rmSync(directory, { recursive: true, force: true });
-  });
+  const cluster = sharedCluster(3, [PRESET, ON_DISK]);
 
   it(
     'do all jobs',
@@ -36,7 +23,7 @@ describe('Queues on three nodes with disks, each of which is killed once', () =>
         application => new RunningApplication(application(JOBS), { sentinels }, 0),
       );
       onTestFailed(() => console.error(bullmq!.log, celery!.log));
-      const clients = cluster.nodes.map((_, i) => cluster.client(i));
+      const clients = cluster.clients();
       /** How many jobs of each queue are done, according to the first node that responds. */
       const done = (): Promise<number[]> =>
         Promise.any(clients.map(client => Promise.all([client.scard('done:bullmq'), client.scard('done:celery')])));
@@ -50,8 +37,7 @@ describe('Queues on three nodes with disks, each of which is killed once', () =>
         await untilMore();
         await node.end('SIGKILL');
         await untilMore();
-        node.start();
-        await cluster.untilWhole();
+        await cluster.start([node]);
       }
       await until('all jobs are done', async () => (await done()).every(count => count === JOBS), LIMIT_MS, POLL_MS);
       expect(await done()).toEqual([JOBS, JOBS]);

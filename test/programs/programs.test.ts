@@ -2,11 +2,9 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { RedisProcess } from '../commands/redis-process.ts';
-import { TestCluster } from '../e2e/test-cluster.ts';
-import { freePorts } from '../support/free-ports.ts';
-import { leaderOf } from './leader-of.ts';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { PRESET, sharedCluster, startCluster } from '../e2e/test-cluster.ts';
+import { RedisServer } from '../migration/redis-server.ts';
 import { NODE_PROGRAMS, takeLock, useSentinel } from './node-programs.ts';
 
 const PYTHON = fileURLToPath(new URL('.venv/bin/python', import.meta.url));
@@ -28,17 +26,13 @@ async function runPrograms(url: string): Promise<Answers> {
 }
 
 describe('Popular libraries and frameworks for Redis', () => {
-  let redis: RedisProcess;
-  let cluster: TestCluster;
+  const cluster = sharedCluster(3, PRESET);
   let expected: Answers;
 
   beforeAll(async () => {
-    const [port] = await freePorts(1);
-    redis = await RedisProcess.start('--port', String(port));
-    expected = await runPrograms(`redis://127.0.0.1:${port}/0`);
-    cluster = await TestCluster.start(3, ['--preset', 'redis']);
+    const redis = await RedisServer.start();
+    expected = await runPrograms(`${redis.url}/0`).finally(() => redis.stop());
   });
-  afterAll(() => Promise.all([redis.stop(), cluster.stop()]));
 
   const urlOf = (index: number): string => `redis://127.0.0.1:${cluster.nodes[index]!.port}`;
 
@@ -47,8 +41,7 @@ describe('Popular libraries and frameworks for Redis', () => {
   });
 
   it('behave the same in the default configuration: on database 3, and on 0 to 2 except for a lock on several slots', async () => {
-    const byDefault = await TestCluster.start(3);
-    onTestFinished(() => byDefault.stop());
+    const byDefault = await startCluster(3);
     const url = `redis://127.0.0.1:${byDefault.nodes[1]!.port}`;
     expect(await runPrograms(`${url}/3`)).toEqual(expected);
     const withoutRedlock = { ...expected, redlock: expect.stringContaining('LockError') };
@@ -67,9 +60,8 @@ describe('Popular libraries and frameworks for Redis', () => {
   });
 
   it('behave under the preset as on Redis even while the leader dies', async () => {
-    const leader = await leaderOf(cluster.nodes[0]!.port);
-    const dies = cluster.nodes.findIndex(({ name }) => name === leader);
-    await cluster.nodes[dies]!.end('SIGKILL');
-    expect(await runPrograms(urlOf(dies === 0 ? 1 : 0))).toEqual(expected);
+    const [leader, follower] = await cluster.leaderFirst();
+    await leader.end('SIGKILL');
+    expect(await runPrograms(`redis://127.0.0.1:${follower.port}`)).toEqual(expected);
   });
 });

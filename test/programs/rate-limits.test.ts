@@ -1,9 +1,6 @@
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { temporaryDir } from '../cli/server-process.ts';
-import { nodesSeenBy, TestCluster } from '../e2e/test-cluster.ts';
-import { freePorts } from '../support/free-ports.ts';
+import { type Flags, nodesSeenBy, ON_DISK, TestCluster, untilConverged, WITH_HTTP } from '../e2e/test-cluster.ts';
 import { Subprocess } from '../support/subprocess.ts';
 import { until } from '../support/until.ts';
 
@@ -45,20 +42,21 @@ const sorted = (hits: readonly Hit[]): readonly Hit[] => hits.toSorted((a, b) =>
 
 /** Three nodes, each with a web server. */
 class Site {
-  cluster!: TestCluster;
+  readonly cluster = new TestCluster();
   readonly #servers: Subprocess[] = [];
   #ports: readonly string[] = [];
 
-  async start(flags: (name: string) => readonly string[]): Promise<void> {
+  async start(flags: Flags): Promise<void> {
     // With the default timeout, a node on a busy machine answers UNAVAILABLE although nothing is wrong.
-    this.cluster = await TestCluster.start(3, name => ['--request-timeout', '10s', ...flags(name)]);
+    await this.cluster.create(3, ['--request-timeout', '10s', flags]);
+    await this.cluster.start();
     for (const { port } of this.cluster.nodes)
       this.#servers.push(new Subprocess([process.execPath, WEB_SERVER, `redis://127.0.0.1:${port}`, `${LIMIT}`]));
     this.#ports = await Promise.all(this.#servers.map(async server => (await server.printed(/^(\d+)\n/))[1]!));
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.cluster?.stop(), ...this.#servers.map(server => server.kill())]);
+    await Promise.all([this.cluster.close(), ...this.#servers.map(server => server.kill())]);
   }
 
   async hit(node: number, { path }: Counter): Promise<Hit> {
@@ -71,17 +69,11 @@ class Site {
     const targets = Array.from({ length: each }, () => nodes).flat();
     return sorted(await Promise.all(targets.map(node => this.hit(node, counter))));
   }
-
-  async untilConverged(): Promise<void> {
-    const client = this.cluster.client(0);
-    for (const db of [0, 1])
-      await until(`database ${db} has converged`, async () => (await client.call('COTERIE', 'CONVERGED', db)) === 0);
-  }
 }
 
 describe('Rate limiters in databases 0 and 1, with clients on three nodes', () => {
   const site = new Site();
-  beforeAll(() => site.start(() => ['--fault-commands', 'yes']));
+  beforeAll(() => site.start(['--fault-commands', 'yes']));
   afterAll(() => site.stop());
 
   it('count simultaneous requests exactly', async () => {
@@ -93,7 +85,7 @@ describe('Rate limiters in databases 0 and 1, with clients on three nodes', () =
     const { cluster } = site;
     const counters = countersOf('partition');
     for (const counter of counters) await site.burst(NODES, counter, 2);
-    await site.untilConverged();
+    await untilConverged(cluster.client(0), 0, 1);
 
     const clients = NODES.map(node => cluster.client(node));
     await clients[0]!.call('COTERIE', 'NODE', 'DOWN', 'n3');
@@ -114,7 +106,7 @@ describe('Rate limiters in databases 0 and 1, with clients on three nodes', () =
 
     await clients[0]!.call('COTERIE', 'NODE', 'UP', 'n3');
     await cluster.untilWhole();
-    await site.untilConverged();
+    await untilConverged(cluster.client(0), 0, 1);
     // In database 1 the minority's scripts have not run, because they could not read their keys.
     for (const counter of counters)
       expect(await site.burst(NODES, counter, 1), counter.path).toEqual(
@@ -127,9 +119,9 @@ describe('Rate limiters in databases 0 and 1, with clients on three nodes', () =
 });
 
 it('Rate limiters count exactly and without an error through a rolling restart of nodes with disks', async () => {
-  const [site, dir, httpPorts] = [new Site(), temporaryDir(), await freePorts(3)];
+  const site = new Site();
   onTestFinished(() => site.stop());
-  await site.start(name => ['--data-dir', join(dir, name), '--http-port', `${httpPorts[Number(name[1]) - 1]}`]);
+  await site.start([ON_DISK, WITH_HTTP]);
   const counters = countersOf('restart');
   const hits = new Map(counters.map(counter => [counter, [] as Hit[]]));
 
@@ -151,7 +143,7 @@ it('Rate limiters count exactly and without an error through a rolling restart o
     await underLoad(NODES.toSpliced(index, 1), async () => {
       expect(await node.end('SIGTERM'), node.output).toBe(0);
       node.start();
-      await until(`${node.name} is ready`, async () => (await fetch(`http://127.0.0.1:${httpPorts[index]}/readyz`)).ok);
+      await until(`${node.name} is ready`, async () => (await fetch(`http://127.0.0.1:${node.httpPort}/readyz`)).ok);
     });
   }
   await underLoad(NODES, () => site.cluster.untilWhole());

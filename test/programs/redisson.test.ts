@@ -1,15 +1,14 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { expect, it, onTestFinished } from 'vitest';
-import { TestCluster } from '../e2e/test-cluster.ts';
+import { expect, it } from 'vitest';
+import { PRESET, startCluster } from '../e2e/test-cluster.ts';
 import { JAVA } from './applications.ts';
 
 const FOLDER = fileURLToPath(new URL('applications/redisson', import.meta.url));
 
 it("Redisson's locks exclude each other, and its listeners get every event from another node", async () => {
-  const cluster = await TestCluster.start(3, ['--preset', 'redis']);
-  onTestFinished(() => cluster.stop());
+  const cluster = await startCluster(3, PRESET);
   const [java, ...options] = JAVA;
   const ports = cluster.nodes.slice(1).map(({ port }) => `${port}`);
   const { stdout } = await promisify(execFile)(java!, [...options, 'Structures', ...ports], { cwd: FOLDER });

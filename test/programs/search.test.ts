@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { temporaryDir } from '../cli/server-process.ts';
 import { expectTranscript, pageOnFreePorts } from '../cli/transcript.ts';
-import { TestCluster } from '../e2e/test-cluster.ts';
+import { PRESET, sharedCluster } from '../e2e/test-cluster.ts';
 import { readFile } from '../support/read-file.ts';
 import { RunningApplication } from './application.ts';
 import { python } from './applications.ts';
-import { masterOf } from './leader-of.ts';
+import { masterOf } from './master-of.ts';
 
 const TIMEOUT_MS = 300_000;
 
@@ -26,12 +26,11 @@ const FAULTS_OF_THE_CHECKPOINTER = [
 ];
 
 describe('Libraries that search, and write while the leader is killed', () => {
-  let cluster: TestCluster;
+  const cluster = sharedCluster(3, PRESET);
   let running: readonly RunningApplication[] = [];
   let results: Readonly<Record<string, unknown>>;
 
   beforeAll(async () => {
-    cluster = await TestCluster.start(3, ['--preset', 'redis']);
     const { master, addresses } = await masterOf(cluster);
     running = [
       { folder: 'python', main: [python('python'), 'memories.py'] },
@@ -42,7 +41,7 @@ describe('Libraries that search, and write while the leader is killed', () => {
     await master.end('SIGKILL');
     results = Object.assign({}, ...(await Promise.all(running.map(each => each.finish()))));
   }, TIMEOUT_MS);
-  afterAll(() => Promise.all([...running, cluster].map(each => each?.stop())));
+  afterAll(() => Promise.all(running.map(each => each.stop())));
 
   it.each(['checkpointer', 'store', 'semantic_cache', 'langchain', 'om_hashes', 'om_json'])(
     '%s: both survivors find all that was acknowledged, and miss only what was never written',

@@ -1,10 +1,9 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { RedisProcess } from '../commands/redis-process.ts';
-import { TestCluster } from '../e2e/test-cluster.ts';
-import { freePorts } from '../support/free-ports.ts';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { sharedCluster, type TestCluster } from '../e2e/test-cluster.ts';
+import { RedisServer } from '../migration/redis-server.ts';
 import { DEADLINE_MS } from '../support/until.ts';
 
 const PYTHON = fileURLToPath(new URL('.venv/bin/python', import.meta.url));
@@ -32,16 +31,13 @@ const portsOf = ({ nodes }: TestCluster): readonly number[] => nodes.map(({ port
 
 describe("django-redis and redis-py's Lock, with clients on three nodes, behave as on Redis", () => {
   let expected: Results;
-  let cluster: TestCluster;
+  const cluster = sharedCluster(3, FLAGS);
 
   beforeAll(async () => {
-    const [port] = (await freePorts(1)) as [number];
-    const redis = await RedisProcess.start('--port', String(port));
-    expected = await run(ALL, [port, port, port], 0).finally(() => redis.stop());
+    const redis = await RedisServer.start();
+    expected = await run(ALL, Array(3).fill(redis.port), 0).finally(() => redis.stop());
     expect(expected).toMatchObject({ cache_add: [1], lock_contention: { overlaps: 0, lost: 0 } });
-    cluster = await TestCluster.start(3, FLAGS);
   });
-  afterAll(() => cluster?.stop());
 
   it('in database 0', async () => {
     expect(await run(ALL, portsOf(cluster), 0, '--converge')).toEqual(expected);

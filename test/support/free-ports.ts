@@ -20,6 +20,10 @@ export async function freePorts(count: number): Promise<number[]> {
   return ports;
 }
 
+export async function freePort(): Promise<number> {
+  return (await freePorts(1))[0]!;
+}
+
 /** Outside of Vitest no range is reserved, and several runs may share a machine. So the kernel chooses. */
 async function ephemeralPorts(count: number): Promise<number[]> {
   const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));

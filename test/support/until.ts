@@ -22,6 +22,11 @@ export function until(
   return vi.waitFor(look, { timeout: deadlineMs, interval: intervalMs });
 }
 
+/** Repeats an action until it throws no error, as it may on a busy machine. @returns its result. */
+export function retried<T>(action: () => Promise<T>): Promise<T> {
+  return vi.waitFor(action, { timeout: DEADLINE_MS, interval: 25 });
+}
+
 /** Undefined when the condition holds, else what it has thrown, if anything. */
 async function fileError(condition: () => Promise<boolean> | boolean): Promise<string | undefined> {
   try {

@@ -1,21 +1,12 @@
-import { join } from 'node:path';
-import { expect, inject, it, onTestFinished } from 'vitest';
-import { temporaryDir } from '../cli/server-process.ts';
-import { TestCluster } from '../e2e/test-cluster.ts';
+import { expect, inject, it } from 'vitest';
+import { ON_DISK, startCluster, untilConverged } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { extractRelease } from './old-program.ts';
 
 const DATABASES = [0, 2];
 
 it('Counters of 0.8.0 keep their values and TTLs during and after a rolling upgrade', async () => {
-  const dir = temporaryDir();
-  const cluster = await TestCluster.create(2, name => ['--data-dir', join(dir, name)]);
-  onTestFinished(() => cluster.stop());
-  for (const node of cluster.nodes) {
-    node.program = extractRelease('0.8.0');
-    node.start();
-  }
-  await cluster.untilWhole();
+  const cluster = await startCluster(2, ON_DISK, { program: extractRelease('0.8.0') });
   let turns = 0;
 
   async function writeThroughBoth(): Promise<void> {
@@ -23,8 +14,6 @@ it('Counters of 0.8.0 keep their values and TTLs during and after a rolling upgr
       turns++;
       for (const db of DATABASES) {
         const client = cluster.client(index, db);
-        const converged = () =>
-          until('the replicas are equal', async () => (await client.call('COTERIE', 'CONVERGED', db)) === 0);
         if (turns === 1) await client.set('set', 100, 'EX', 9_000);
         expect([await client.incr('lasting'), await client.incr('set')]).toEqual([turns, 100 + turns]);
         expect(await client.hincrby('hash', 'field', 1)).toBe(turns);
@@ -36,7 +25,7 @@ it('Counters of 0.8.0 keep their values and TTLs during and after a rolling upgr
         await client.expire('window', 9_000);
         await client.del('drained');
         expect(await client.incr('drained')).toBe(1);
-        await converged();
+        await untilConverged(client, db);
         const other = cluster.client(1 - index, db);
         expect(await other.mget('lasting', 'window', 'drained')).toEqual([String(turns), '1', '1']);
         for (const key of ['set', 'window']) expect(await other.ttl(key), key).toBeGreaterThan(0);
@@ -48,8 +37,7 @@ it('Counters of 0.8.0 keep their values and TTLs during and after a rolling upgr
   for (const node of cluster.nodes) {
     expect(await node.end('SIGTERM'), node.output).toBe(0);
     node.program = inject('program');
-    node.start();
-    await cluster.untilWhole();
+    await cluster.start([node]);
     await writeThroughBoth();
   }
   for (const { output } of cluster.nodes) expect(output).not.toMatch(/malformed|cannot (be )?read/i);

@@ -1,5 +1,5 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
-import { CoterieProcess } from '../cli/coterie-process.ts';
+import { describe, expect, it } from 'vitest';
+import { type CoterieProcess, startCoterie } from '../cli/coterie-process.ts';
 import { run, temporaryDir } from '../cli/server-process.ts';
 import { times } from '../commands/modules/module-replica.ts';
 import { freePortRange } from '../support/free-ports.ts';
@@ -21,8 +21,7 @@ const SMALL_SLAB = `--import=data:text/javascript,${encodeURIComponent(`
 
 async function start(dir: string, port: number, NODE_OPTIONS: string, program?: string): Promise<CoterieProcess> {
   const flags = `--bind 127.0.0.1 --port ${port} --maxmemory 100mb --appendonly yes`.split(' ');
-  const server = new CoterieProcess(['server', '--dir', dir, ...flags], { NODE_OPTIONS }, { program });
-  onTestFinished(async () => void (await server.end('SIGKILL')));
+  const server = startCoterie(['server', '--dir', dir, ...flags], { NODE_OPTIONS }, { program });
   await server.printed(/Ready to accept connections/);
   return server;
 }

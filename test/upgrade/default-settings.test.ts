@@ -1,14 +1,12 @@
 import { rmSync } from 'node:fs';
-import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Redis } from 'ioredis';
 import { expect, inject, it, onTestFinished } from 'vitest';
 import { NEWEST_VERSION } from '../../src/protocol/redis/log-version.ts';
-import { temporaryDir } from '../cli/server-process.ts';
-import { TestCluster, type TestNode } from '../e2e/test-cluster.ts';
+import { createCluster, ON_DISK, type TestNode, untilConverged } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { extractRelease } from './old-program.ts';
-import { HOLDER_IS_DOWN, TEMPORARY } from './writers.ts';
+import { exec, HOLDER_IS_DOWN, TEMPORARY } from './writers.ts';
 
 const DATABASES = [0, 1];
 const INCREMENT = "return redis.call('INCR', KEYS[1])";
@@ -20,14 +18,6 @@ const PAUSE_MS = 50;
 interface Kind {
   write(client: Redis, n: number): Promise<unknown>;
   isStored(client: Redis, n: number): Promise<boolean>;
-}
-
-/** Runs a transaction, and throws its first error. */
-async function exec(transaction: ReturnType<Redis['multi']>): Promise<void> {
-  const results = await transaction.exec().catch((error: Error & { previousErrors?: Error[] }) => {
-    throw error.previousErrors?.[0] ?? error;
-  });
-  for (const [error] of results!) if (error !== null) throw error;
 }
 
 const KINDS: Readonly<Record<string, Kind>> = {
@@ -117,23 +107,21 @@ class Load {
 }
 
 it('With default settings, an upgrade under load loses nothing in databases 0 and 1, and then 0.8.0 is refused', async () => {
-  const dir = temporaryDir();
   // On a busy machine, a node that has just started can stay silent for longer than the default `session-timeout`. A
   // `STALE` for a node that is down does not wait for that timeout.
-  const cluster = await TestCluster.create(3, name => ['--data-dir', join(dir, name), '--session-timeout', '20s']);
+  const cluster = await createCluster(3, [ON_DISK, '--session-timeout', '20s']);
   let loads: readonly Load[] = [];
-  onTestFinished(async () => void (await Promise.all([...loads.map(load => load.stop()), cluster.stop()])));
+  onTestFinished(async () => void (await Promise.all(loads.map(load => load.stop()))));
   const { nodes } = cluster;
   const oldProgram = extractRelease('0.8.0');
   const start = (node: TestNode, program: string): void => void Object.assign(node, { program }).start();
-  const clientsOf = (db: number): readonly Redis[] => nodes.map((_, index) => cluster.client(index, db));
   const observer = cluster.client(0);
   const hasLogVersion = async (version: number): Promise<boolean> =>
     String(await observer.call('COTERIE', 'GROUPS')).includes(`log-version,${version},`);
 
   for (const node of nodes) start(node, oldProgram);
   await cluster.untilWhole();
-  loads = DATABASES.map(db => new Load(clientsOf(db), db === 0));
+  loads = DATABASES.map(db => new Load(cluster.clients(db), db === 0));
   for (const node of nodes) {
     for (const load of loads) await load.untilProgress();
     expect(await hasLogVersion(NEWEST_VERSION)).toBe(false);
@@ -155,7 +143,7 @@ it('With default settings, an upgrade under load loses nothing in databases 0 an
 
   for (const [db, { acknowledged, increments, unexpectedErrors }] of loads.entries()) {
     expect([...unexpectedErrors]).toEqual([]);
-    await until('the replicas are equal', async () => (await observer.call('COTERIE', 'CONVERGED', db)) === 0);
+    await untilConverged(observer, db);
     const client = cluster.client(0, db);
     const lost: typeof acknowledged = [];
     for (const write of acknowledged) if (!(await KINDS[write.kind]!.isStored(client, write.n))) lost.push(write);
@@ -171,7 +159,7 @@ it('With default settings, an upgrade under load loses nothing in databases 0 an
   await Promise.all(nodes.map(node => node.end('SIGTERM')));
   start(upgraded, inject('program'));
   await until('the node has loaded its data', async () => (await observer.dbsize()) > 0);
-  rmSync(join(dir, downgraded.name), { recursive: true });
+  rmSync(downgraded.dir, { recursive: true });
   start(downgraded, oldProgram);
   for (const node of [upgraded, downgraded])
     await until(`${node.name} logs the refusal`, () => node.output.includes('admits no node of 0.8.0 any more'));

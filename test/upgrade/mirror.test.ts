@@ -1,8 +1,6 @@
-import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
-import { temporaryDir } from '../cli/server-process.ts';
+import { expect, it } from 'vitest';
 import { fill } from '../e2e/mirror-load.ts';
-import { TestCluster } from '../e2e/test-cluster.ts';
+import { createCluster, ON_DISK, untilConverged } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { extractRelease } from './old-program.ts';
 
@@ -14,13 +12,10 @@ it.each([
   ['A node of 0.8.0 catches up with this version', 1],
   ['This version catches up with a node of 0.8.0', 0],
 ])('%s in a mirror keyspace', async (_, oldIndex) => {
-  const dir = temporaryDir();
-  const cluster = await TestCluster.create(2, name => ['--data-dir', join(dir, name)]);
-  onTestFinished(() => cluster.stop());
+  const cluster = await createCluster(2, ON_DISK);
   const [old, lagging] = [cluster.nodes[oldIndex]!, cluster.nodes[1]!];
   old.program = extractRelease('0.8.0');
-  for (const node of cluster.nodes) node.start();
-  await cluster.untilWhole();
+  await cluster.start();
   const [writer, reader] = [cluster.client(0, 2), cluster.client(1, 2)];
   await reader.mset('kept', 'v', 'deleted', 'v');
   await reader.hset('hash', 'kept', 'v', 'deleted', 'v');
@@ -33,6 +28,6 @@ it.each([
   await until('n2 has caught up', async () => (await reader.dbsize()) === KEYS + 3);
   expect(await reader.mget('kept', 'deleted', 'hits')).toEqual(['v', null, '501']);
   expect(await reader.hgetall('hash')).toEqual({ kept: 'v' });
-  await until('the replicas are equal', async () => (await reader.call('COTERIE', 'CONVERGED', 2)) === 0);
+  await untilConverged(reader, 2);
   for (const { output } of cluster.nodes) expect(output).not.toMatch(/malformed|cannot read/i);
 });

@@ -1,21 +1,12 @@
-import { join } from 'node:path';
-import { expect, inject, it, onTestFinished } from 'vitest';
-import { temporaryDir } from '../cli/server-process.ts';
-import { TestCluster } from '../e2e/test-cluster.ts';
+import { expect, inject, it } from 'vitest';
+import { createCluster, ON_DISK, startCluster } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { extractRelease } from './old-program.ts';
 
 const DATABASES = [0, 1, 2, 3];
 
 it('A member of 0.7.0 is refused with instructions, and has its data once it is upgraded', async () => {
-  const dir = temporaryDir();
-  const cluster = await TestCluster.create(2, name => ['--data-dir', join(dir, name)]);
-  onTestFinished(() => cluster.stop());
-  for (const node of cluster.nodes) {
-    node.program = extractRelease('0.7.0');
-    node.start();
-  }
-  await cluster.untilWhole();
+  const cluster = await startCluster(2, ON_DISK, { program: extractRelease('0.7.0') });
   const clients = DATABASES.map(db => cluster.client(1, db));
   for (const client of clients) await until('the key is written', async () => (await client.set('k', 'v')) === 'OK');
   const restart = async (index: number, program: string): Promise<void> => {
@@ -39,18 +30,12 @@ it('A member of 0.7.0 is refused with instructions, and has its data once it is 
 });
 
 it('The Unix expiry times in a sharded store of 0.5.0 stay the same through busy starts', async () => {
-  const dir = temporaryDir();
-  const cluster = await TestCluster.create(3, name => ['--data-dir', join(dir, name)]);
-  onTestFinished(() => cluster.stop());
+  const cluster = await createCluster(3, ON_DISK);
   const keys = Array.from({ length: 16 }, (_, i) => `k${i}`);
   const client = cluster.client(0, 3);
   const startAll = async (program: string): Promise<void> => {
-    await Promise.all(cluster.nodes.map(node => node.end('SIGKILL')));
-    for (const node of cluster.nodes) {
-      node.program = program;
-      node.start();
-    }
-    await cluster.untilWhole();
+    for (const node of cluster.nodes) node.program = program;
+    await cluster.restart('SIGKILL');
   };
   /** An entry in each shard has its leader's offset. */
   const expiryTimes = async (): Promise<readonly number[]> => {

@@ -1,11 +1,10 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };
 import type { Overview } from '../../src/node/reporting/views.ts';
-import { coterie } from '../cli/coterie-process.ts';
 import { nodesSeenBy } from '../e2e/test-cluster.ts';
 import { isLong } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { DEPLOYMENTS, httpPortOf, OLD_RELEASE, UpgradingCluster } from './upgrading-cluster.ts';
+import { DEPLOYMENTS, OLD_RELEASE, UpgradingCluster } from './upgrading-cluster.ts';
 import { Writers } from './writers.ts';
 
 /** `default-settings.test.ts` upgrades `coterie start` at every commit. */
@@ -23,7 +22,7 @@ async function expectConsoles(upgrading: UpgradingCluster): Promise<void> {
     const seen = await nodesSeenBy(cluster.client(index));
     for (const other of cluster.nodes)
       expect(seen.get(other.name)!.get('version')).toBe(upgrading.isOld(other) ? OLD_RELEASE : manifest.version);
-    const get = (path: string) => fetch(`http://127.0.0.1:${httpPortOf(node)}${path}`);
+    const get = (path: string) => fetch(`http://127.0.0.1:${node.httpPort}${path}`);
     const paths = ['/metrics', ...[0, 1, 2, 3].map(db => `/console/key?db=${db}&key=counter`)];
     for (const { status, url } of await Promise.all(paths.map(get))) expect(status, url).toBe(200);
     await until(`the console of ${node.name} has a report from every node`, async () => {
@@ -37,13 +36,7 @@ async function expectConsoles(upgrading: UpgradingCluster): Promise<void> {
 async function expectBackups(upgrading: UpgradingCluster, name: string): Promise<void> {
   const { cluster } = upgrading;
   for (const node of new Map(cluster.nodes.map(each => [each.program, each])).values()) {
-    const { status, stdout, stderr } = await coterie([
-      'backup',
-      '-p',
-      String(node.port),
-      '--all',
-      `${name}-${node.name}`,
-    ]);
+    const { status, stdout, stderr } = await node.cli('backup', '--all', `${name}-${node.name}`);
     expect({ status, stderr }, `through ${node.name}`).toEqual({ status: 0, stderr: '' });
     expect(stdout.trim().split('\n')).toHaveLength(cluster.nodes.length);
   }
@@ -67,18 +60,11 @@ describe('A rolling upgrade and a resharding lose no acknowledged write', { time
       let writers: Writers | undefined;
       onTestFinished(async ({ task }) => {
         if (task.result?.state === 'fail') console.info(upgrading.log.join('\n'));
-        await Promise.all([writers?.stop(), upgrading.stop()]);
+        await Promise.all([writers?.stop(), upgrading.cluster.close()]);
       });
       const reshard = async (count: number): Promise<void> => {
-        const flags = [
-          '-p',
-          String(nodes[0]!.port),
-          '--db',
-          String(deployment.strongDbs[0]),
-          '--shards',
-          String(count),
-        ];
-        expect(await coterie(['reshard', ...flags])).toMatchObject({ status: 0, stderr: '' });
+        const flags = ['--db', String(deployment.strongDbs[0]), '--shards', String(count)];
+        expect(await upgrading.cluster.cli('reshard', ...flags)).toMatchObject({ status: 0, stderr: '' });
       };
       await upgrading.start();
       if (shards > 1) await reshard(shards);

@@ -1,26 +1,19 @@
-import { mkdirSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { rmSync } from 'node:fs';
 import type { Redis } from 'ioredis';
 import { expect, inject } from 'vitest';
 import { NEWEST_VERSION, OLDEST_PROPOSED_VERSION } from '../../src/protocol/redis/log-version.ts';
 import { coterie } from '../cli/coterie-process.ts';
-import { TestCluster, TestNode } from '../e2e/test-cluster.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
+import { ON_DISK, TestCluster, type TestNode, WITH_HTTP } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { extractRelease } from './old-program.ts';
 
-const BASE_PORT = Number(process.env['BASE_PORT'] ?? 7700);
-const NODES = 4;
 export const OLD_RELEASE = '0.8.0';
 /** On a busy machine hardly a write would be acknowledged within the default. */
 const FLAGS = ['--request-timeout', '5s', '--session-timeout', '5s'];
 
-const busPortOf = (port: number): number => port + 10_000;
-export const httpPortOf = ({ port }: Pick<TestNode, 'port'>): number => port + NODES;
-
 /** How the nodes are started, and the databases that this gives them. */
 export interface Deployment {
-  readonly subcommand: TestNode['subcommand'];
+  readonly subcommand: 'start' | 'server';
   readonly hasDisks: boolean;
   readonly leaderlessDbs: readonly number[];
   /** Databases of one strong keyspace, the first of which names its Raft group. */
@@ -45,31 +38,15 @@ interface Group {
 
 /** Four nodes that begin with the old release. Three of them vote in the strong database. */
 export class UpgradingCluster {
-  readonly cluster: TestCluster;
+  readonly cluster = new TestCluster();
   readonly deployment: Deployment;
-  readonly #directory = temporaryDirectory();
-  readonly #oldProgram: string;
-  readonly #clients: readonly Redis[];
+  readonly #oldProgram = extractRelease(OLD_RELEASE);
+  #clients: readonly Redis[] = [];
   /** The output of processes that have been stopped. */
   #pastOutput = '';
 
   constructor(deployment: Deployment) {
-    const oldProgram = extractRelease(OLD_RELEASE);
-    const { subcommand, hasDisks } = deployment;
     this.deployment = deployment;
-    this.#oldProgram = oldProgram;
-    const ports = Array.from({ length: NODES }, (_, i) => BASE_PORT + 1 + i);
-    const seeds = ports.slice(0, 3).map(port => `127.0.0.1:${busPortOf(port)}`);
-    const nodes = ports.map((port, i) => {
-      const name = `n${i + 1}`;
-      const dir = join(this.#directory, name);
-      mkdirSync(dir);
-      const own = subcommand === 'server' ? ['--bind', '127.0.0.1', '--dir', dir] : hasDisks ? ['--data-dir', dir] : [];
-      const flags = [...FLAGS, '--join', seeds.join(','), '--http-port', String(httpPortOf({ port })), ...own];
-      return Object.assign(new TestNode(name, port, busPortOf(port), flags), { program: oldProgram, subcommand });
-    });
-    this.cluster = new TestCluster(nodes);
-    this.#clients = nodes.map((_, index) => this.cluster.client(index));
   }
 
   /** All lines that any process has logged. */
@@ -87,11 +64,14 @@ export class UpgradingCluster {
   }
 
   async start(): Promise<void> {
-    const { nodes } = this.cluster;
-    for (const node of nodes.slice(0, 3)) node.start();
-    await this.cluster.untilWhole(['n4']);
+    const { subcommand, hasDisks } = this.deployment;
+    const flags = [FLAGS, WITH_HTTP, hasDisks && subcommand === 'start' ? ON_DISK : []];
+    const options = { subcommand, program: this.#oldProgram };
+    await (await this.cluster.create(3, flags, options)).start();
+    this.#clients = this.cluster.clients();
     await this.group();
-    nodes[3]!.start();
+    await this.cluster.add('n4', flags, options);
+    this.#clients = this.cluster.clients();
     await this.#untilSettled();
   }
 
@@ -106,7 +86,7 @@ export class UpgradingCluster {
   async rejoin(node: TestNode, program: 'old' | 'new'): Promise<void> {
     expect(await coterie(['leave', '-p', String(node.port)])).toMatchObject({ status: 0 });
     await node.end('SIGTERM');
-    rmSync(join(this.#directory, node.name), { recursive: true });
+    rmSync(node.dir, { recursive: true });
     await this.#startAgain(node, program);
   }
 
@@ -150,18 +130,13 @@ export class UpgradingCluster {
     await until('the nodes agree on the log version', isAgreed, 180_000, 250);
   }
 
-  async stop(): Promise<void> {
-    await this.cluster.stop();
-    rmSync(this.#directory, { recursive: true, force: true });
-  }
-
   async #viewOf(index: number): Promise<Map<string, unknown> | undefined> {
     const groups = (await this.#clients[index]!.call('COTERIE', 'GROUPS')) as unknown[][];
     return groups.map(fieldsOf).find(group => group.get('db') === this.deployment.strongDbs[0]);
   }
 
   async #untilSettled(): Promise<void> {
-    await this.cluster.untilWhole([], 180_000);
+    await this.cluster.untilWhole();
     for (const { name, port } of this.cluster.nodes) {
       const isReady = async () => (await coterie(['status', '-p', String(port), '--ready'])).status === 0;
       await until(`${name} is ready`, isReady, 180_000, 250);

@@ -3,7 +3,7 @@ import type { Redis } from 'ioredis';
 import { expect } from 'vitest';
 import { EXPIRY_TOLERANCE_MS } from '../black-box/contents.ts';
 import type { TestCluster } from '../e2e/test-cluster.ts';
-import { until } from '../support/until.ts';
+import { retried, until } from '../support/until.ts';
 import { PoppedJobs } from './popped-jobs.ts';
 import type { Deployment } from './upgrading-cluster.ts';
 
@@ -212,7 +212,7 @@ export class Writers {
       await Promise.all([
         ...kinds.map((kind, i) => write(kind, n + i)),
         increments.count(succeeds(client.incr('counter'))),
-        isStrong && pairIncrements.count(succeeds(incrementPairInTransaction(client))),
+        isStrong && pairIncrements.count(succeeds(exec(client.multi().incr(PAIR[0]).incr(PAIR[1])))),
         isStrong && pairIncrements.count(succeeds(client.eval(INCREMENT_PAIR, 2, ...PAIR))),
         db === this.#strongDbs[0] && succeeds(this.#popped.push(client, `${name}:${n}`)),
       ]);
@@ -243,9 +243,8 @@ export class Writers {
   }
 }
 
-/** @throws the first error of the transaction, also if it has only caused an `EXECABORT`. */
-async function incrementPairInTransaction(client: Redis): Promise<void> {
-  const transaction = client.multi().incr(PAIR[0]).incr(PAIR[1]);
+/** Runs a transaction. @throws its first error, also if it has only caused an `EXECABORT`. */
+export async function exec(transaction: ReturnType<Redis['multi']>): Promise<void> {
   const results = await transaction.exec().catch((error: Error & { previousErrors?: Error[] }) => {
     throw error.previousErrors?.[0] ?? error;
   });
@@ -253,11 +252,6 @@ async function incrementPairInTransaction(client: Redis): Promise<void> {
 }
 
 /** Retries a read that fails, as it may on a busy machine. */
-async function readFrom(client: Redis, [command, ...args]: Command): Promise<unknown> {
-  let reply: unknown;
-  await until(`${command} is answered`, async () => {
-    reply = await client.call(command, args);
-    return true;
-  });
-  return reply;
+function readFrom(client: Redis, [command, ...args]: Command): Promise<unknown> {
+  return retried(() => client.call(command, args));
 }

@@ -1,32 +1,23 @@
 // @module-tag heavy
 /** @module-tag slow */
-import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { hashTagOf } from '../../../src/protocol/redis/slots.ts';
-import { TestCluster } from '../../e2e/test-cluster.ts';
+import { ON_DISK, PRESET, startCluster, type TestCluster } from '../../e2e/test-cluster.ts';
 import { until } from '../../support/until.ts';
-import { coterie } from '../coterie-process.ts';
-import { temporaryDir } from '../server-process.ts';
-
-async function startCluster(): Promise<TestCluster> {
-  const directory = temporaryDir();
-  const cluster = await TestCluster.start(3, name => ['--preset', 'redis', '--data-dir', join(directory, name)]);
-  onTestFinished(() => cluster.stop());
-  return cluster;
-}
+import { coterie, failure } from '../coterie-process.ts';
 
 const reshard = ({ nodes }: TestCluster, shards: number, ...more: readonly string[]) =>
   coterie(['reshard', '-p', String(nodes[0]!.port), '--db', '0', '--shards', String(shards), ...more]);
 
 it('names what sharding would refuse at any node, and when forced shows clients no error', async () => {
-  const cluster = await startCluster();
+  const cluster = await startCluster(3, [PRESET, ON_DISK]);
   const client = cluster.client(2);
   await client.msetnx('a', 1, 'b', 2);
   await client.mset('{a}1', 1, '{a}2', 2);
   expect((await reshard(cluster, 3)).stderr).not.toContain('MSET');
   await client.mset('a', 1, 'b', 2);
   expect((await reshard(cluster, 3)).stderr).toContain('MSET with keys of several slots');
-  expect(await reshard(cluster, 3)).toMatchObject({ status: 1, stderr: expect.stringContaining('msetnx: 1') });
+  expect(await reshard(cluster, 3)).toMatchObject(failure('msetnx: 1'));
   expect((await reshard(cluster, 0)).status).toBe(2);
 
   const large = Buffer.alloc(20 << 20, 'abcdefg');
@@ -40,11 +31,11 @@ it('names what sharding would refuse at any node, and when forced shows clients 
     expect(new Set(await Promise.all(keys.map(key => client.incr(key))))).toEqual(new Set([n]));
   expect(await resharding).toMatchObject({ status: 0, stdout: expect.stringMatching(/^0\/2 +5461 +n\d,n\d,n\d$/m) });
   expect((await client.getBuffer(hashTagOf(7)))!.equals(large)).toBe(true);
-  expect((await coterie(['status', '-p', String(cluster.nodes[0]!.port)])).stdout).toMatch(/^0\/0 +5462 /m);
+  expect((await cluster.cli('status')).stdout).toMatch(/^0\/0 +5462 /m);
 });
 
 it('ends although its node is killed, and the keys survive a crash of all nodes', async () => {
-  const cluster = await startCluster();
+  const cluster = await startCluster(3, [PRESET, ON_DISK]);
   const keys = Array.from({ length: 50_000 }, (_, i) => `k${i}`);
   const client = cluster.client(1);
   await client.mset(keys.flatMap(key => [key, key]));
@@ -55,8 +46,7 @@ it('ends although its node is killed, and the keys survive a crash of all nodes'
   await cluster.nodes[0]!.end('SIGKILL');
   expect(await resharding).toMatchObject({ status: 0 });
   for (const node of cluster.nodes.slice(1)) await node.end('SIGKILL');
-  for (const node of cluster.nodes) node.start();
-  await cluster.untilWhole();
+  await cluster.start();
   expect(await cluster.client(0).mget(keys)).toEqual(keys);
   expect(await cluster.client(0).dbsize()).toBe(keys.length);
 });

@@ -1,7 +1,7 @@
 // @module-tag heavy
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { waitUntilRedundant } from '../../../src/cli/admin/safe-restart.ts';
-import { TestCluster } from '../../e2e/test-cluster.ts';
+import { startCluster } from '../../e2e/test-cluster.ts';
 import { SLOW } from '../../support/long.ts';
 import { until } from '../../support/until.ts';
 import { array, FakeCluster, fields } from '../fake-cluster.ts';
@@ -16,7 +16,6 @@ async function reasonsOf(
   indexing = 'no',
 ): Promise<string[]> {
   const node = await FakeCluster.start();
-  onTestFinished(() => node.stop());
   node.nodes = [fields({ ...SELF, ...self }), fields({ ...SELF, name: 'n2', myself: 'no', ...other })];
   const members = array([fields({ node: 'n1', voter: 'yes', applied: '7' }), fields({ node: 'n2', ...member })]);
   const group = array([
@@ -65,12 +64,11 @@ it(
 );
 
 it('a node may stop only when the member that was down is back', SLOW, async () => {
-  const cluster = await TestCluster.start(3);
-  onTestFinished(() => cluster.stop());
+  const cluster = await startCluster(3);
   await cluster.client(0, 3).set('k', 'v');
   await cluster.nodes[2]!.end('SIGTERM');
   const events: string[] = [];
-  const address = { host: '127.0.0.1', port: cluster.nodes[0]!.port };
+  const address = { host: '127.0.0.1', port: cluster.port };
   const waiting = waitUntilRedundant(
     address,
     async () => false,

@@ -1,6 +1,6 @@
 import { createServer, type Server, type Socket } from 'node:net';
-import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
-import { coterie } from '../coterie-process.ts';
+import { afterEach, describe, expect, it } from 'vitest';
+import { coterie, failure } from '../coterie-process.ts';
 import { FakeCluster, fields } from '../fake-cluster.ts';
 
 const servers: Server[] = [];
@@ -84,11 +84,9 @@ it.for([
   const node = fields({ name: 'n1', myself: 'yes', status: 'alive', ring: 'member', refilling: 'no' });
   const group = array([...['db', '3', 'shard', '1', field, 'yes', 'members'].map(bulk), array([])]);
   const fake = await FakeCluster.start();
-  onTestFinished(() => fake.stop());
   fake.nodes = [node];
   fake.answer = ([, subcommand]) => (subcommand === 'GROUPS' ? array([group]) : undefined);
-  const { status, stderr } = await coterie(['status', '-p', fake.port, '--ready']);
-  expect([status, stderr]).toEqual([1, expect.stringContaining(reason)]);
+  expect(await coterie(['status', '-p', fake.port, '--ready'])).toMatchObject(failure(reason));
 });
 
 it.for([
@@ -96,10 +94,8 @@ it.for([
   ['--members=1', 'no-leader', 'COTERIE GROUPS BOOTSTRAP PLACEMENT'],
 ] as const)('with %s fails if the placement group reports %s', async ([flag, placement, reason]) => {
   const fake = await FakeCluster.start();
-  onTestFinished(() => fake.stop());
   fake.nodes = [fields({ name: 'n1', myself: 'yes', status: 'alive', ring: 'member', refilling: 'no', placement })];
-  const { status, stderr } = await coterie(['status', '-p', fake.port, flag]);
-  expect([status, stderr]).toEqual([1, expect.stringContaining(reason)]);
+  expect(await coterie(['status', '-p', fake.port, flag])).toMatchObject(failure(reason));
 });
 
 describe('with another region that is away', () => {
@@ -109,7 +105,6 @@ describe('with another region that is away', () => {
   /** @param failing the databases whose reads fail. */
   async function ready(neighbour: 'alive' | 'dead', failing: readonly string[]) {
     const fake = await FakeCluster.start();
-    onTestFinished(() => fake.stop());
     fake.nodes = [
       fields({ name: 'n1', ...member, status: 'alive', region: 'eu', myself: 'yes' }),
       fields({ name: 'n2', ...member, status: neighbour, region: 'eu' }),
@@ -146,7 +141,6 @@ describe('with another region that is away', () => {
 
 it('does not call the members healthy while a keyspace is unavailable, as after the loss of two disks', async () => {
   const fake = await FakeCluster.start();
-  onTestFinished(() => fake.stop());
   fake.nodes = [fields({ name: 'n1', ring: 'member', refilling: 'no', status: 'alive', myself: 'yes' })];
   fake.keyspaces = [fields({ db: '3', name: 'strong', policy: 'strong' })];
   fake.answer = ([command]) => (command === 'EXISTS' ? '-UNAVAILABLE no leader\r\n' : undefined);

@@ -1,20 +1,15 @@
 // @module-tag heavy
-import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { cpuWarning, MAX_NODES, NODES_PER_CPU, planNodes } from '../../../src/cli/local-cluster/cluster-plan.ts';
 import { freePortRange, isFree } from '../../support/free-ports.ts';
 import { releaseOnly, SLOW } from '../../support/long.ts';
-import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { DEADLINE_MS, until } from '../../support/until.ts';
-import { CoterieProcess, coterie } from '../coterie-process.ts';
-
-const running: CoterieProcess[] = [];
-afterEach(() => {
-  for (const { child } of running.splice(0)) child.kill('SIGKILL');
-});
+import { type CoterieProcess, coterie, startCoterie } from '../coterie-process.ts';
+import { temporaryDir } from '../server-process.ts';
 
 async function startCluster(nodes: number, flags: readonly string[] = [], env: Record<string, string> = {}) {
   return startAt(await freePortRange(nodes), nodes, flags, env);
@@ -27,8 +22,7 @@ async function startAt(
   env: Record<string, string> = {},
   deadlineMs = DEADLINE_MS,
 ) {
-  const cluster = new CoterieProcess(['cluster', '--nodes', String(nodes), '--port', String(port), ...flags], env);
-  running.push(cluster);
+  const cluster = startCoterie(['cluster', '--nodes', String(nodes), '--port', String(port), ...flags], env);
   const ready = await cluster.printed(/^coterie \| ready: .*$/m, deadlineMs);
   const pids = [...ready[0].matchAll(/pid (\d+)/g)].map(match => Number(match[1]));
   await cluster.printed(/Ctrl-C to stop all nodes/);
@@ -128,8 +122,7 @@ it('has no console with --http-port none', SLOW, async () => {
 });
 
 it('becomes ready with an aclfile that disables the default user, and prints how to authenticate', SLOW, async () => {
-  const directory = temporaryDirectory();
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDir();
   writeFileSync(join(directory, 'users.acl'), 'user default off\nuser admin on >secret ~* &* +@all\n');
   const { cluster } = await startCluster(2, ['--aclfile', join(directory, 'users.acl')], {
     COTERIE_CLUSTER_SECRET: 's',
@@ -167,8 +160,7 @@ it(
   "keeps each node's data in its own directory below data-dir, and prints the directory to restart it with",
   SLOW,
   async () => {
-    const directory = temporaryDirectory();
-    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const directory = temporaryDir();
     const dataDir = join(directory, 'data');
     const { cluster, pids } = await startCluster(2, ['--data-dir', dataDir]);
     expect(readdirSync(dataDir)).toEqual(['n1', 'n2']);

@@ -77,8 +77,7 @@ describe('The bus of coterie server', () => {
     expect(await run(a, 'CONFIG SET requirepass p')).toEqual(['OK']);
     await expectRefused(b, a);
     await single.kill();
-    const joining = new ServerProcess(dir, a, ...joinOf(a, b));
-    expect([(await joining.ended).status, joining.stderr]).toEqual([1, expect.stringContaining(ADVICE)]);
+    await new ServerProcess(dir, a, ...joinOf(a, b)).expectRefusal(ADVICE);
   });
 
   it('must have a secret before a command may set a password in a cluster', SLOW, async () => {

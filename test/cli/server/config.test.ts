@@ -2,14 +2,13 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { TRANSLATED } from '../../../src/config/redis/directives.ts';
-import { sendRequests } from '../../../src/tools/redis-client/resp-client.ts';
 import { freePortRange } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
-import { DEADLINE_MS } from '../../support/until.ts';
-import { run, startWithFile, temporaryDir } from '../server-process.ts';
+import { configuredServer, threeServers } from '../configured-servers.ts';
+import { run, send, startWithFile, temporaryDir } from '../server-process.ts';
 
 const set = async (port: number, ...pairs: readonly string[]) =>
-  String((await sendRequests({ host: '127.0.0.1', port }, [['CONFIG', 'SET', ...pairs]], DEADLINE_MS))[0]);
+  String((await send(port, ['CONFIG', 'SET', ...pairs]))[0]);
 
 it('CONFIG REWRITE keeps what CONFIG SET has changed across a restart, and the rest of the file', SLOW, async () => {
   const [dir, port] = [temporaryDir(), await freePortRange(1)];
@@ -41,41 +40,37 @@ it('CONFIG REWRITE keeps what CONFIG SET has changed across a restart, and the r
 });
 
 it('a server without a data directory refuses appendonly, and keeps a new password in its file', SLOW, async () => {
-  const [dir, port] = [temporaryDir(), await freePortRange(1)];
-  const file = join(dir, 'redis.conf');
-  writeFileSync(file, `port ${port}\ndir ${dir}\nsave ""\nmaxmemory 32mb\n`);
-  const first = await startWithFile(file);
+  const server = await configuredServer('save ""', 'maxmemory 32mb');
+  const { port } = server;
+  await server.start().ready();
   expect(await set(port, 'appendonly', 'yes')).toContain('has no data-dir');
   expect(await set(port, 'dbfilename', 'other.rdb')).toContain("can't set protected config");
   await run(port, `SET k ${'x'.repeat(1 << 20)}`);
   const [info] = await run(port, 'INFO memory');
   expect(Math.round(Number(/used_memory:(\d+)/.exec(String(info))![1]) / 2 ** 20)).toBe(1);
   expect(await run(port, 'CONFIG SET requirepass sesame', 'CONFIG REWRITE')).toEqual(['OK', 'OK']);
-  await first.end('SIGKILL');
-  await startWithFile(file);
+  await server.stop('SIGKILL');
+  await server.start().ready();
   expect(await run(port, 'PING', 'AUTH sesame')).toEqual([expect.stringMatching(/^-NOAUTH/), 'OK']);
 });
 
 it('the memory limit and policy change on all nodes, and the latest CONFIG SET outlasts restarts', SLOW, async () => {
-  const base = await freePortRange(3);
-  const ports = [base, base + 1, base + 2];
-  const files = ports.map(() => join(temporaryDir(), 'redis.conf'));
-  const peers = ports.map(port => `127.0.0.1:${port + 10_000}`).join(' ');
-  for (const [i, file] of files.entries())
-    writeFileSync(file, `port ${ports[i]}\ndir ${join(file, '..')}\njoin ${peers}\n`);
-  const servers = await Promise.all(files.map(file => startWithFile(file)));
+  const servers = await threeServers();
+  const ports = servers.map(({ port }) => port);
+  const [first, second] = servers;
+  await Promise.all(servers.map(server => server.start().ready()));
   const shown = async () =>
     (await Promise.all(ports.map(port => run(port, 'CONFIG GET maxmemory maxmemory-policy')))).map(String);
-  expect(await set(base, 'maxmemory', '8mb', 'maxmemory-policy', 'ALLKEYS-LRU')).toBe('OK');
+  expect(await set(first.port, 'maxmemory', '8mb', 'maxmemory-policy', 'ALLKEYS-LRU')).toBe('OK');
   expect(await shown()).toEqual(ports.map(() => 'maxmemory,8388608,maxmemory-policy,allkeys-lru'));
 
-  expect(await run(base + 1, 'CONFIG REWRITE')).toEqual(['OK']);
+  expect(await run(second.port, 'CONFIG REWRITE')).toEqual(['OK']);
   const expected = ports.map(() => 'maxmemory,16777216,maxmemory-policy,allkeys-lru');
-  expect(await set(base, 'maxmemory', '16mb', 'notify-keyspace-events', 'Ex')).toBe('OK');
+  expect(await set(first.port, 'maxmemory', '16mb', 'notify-keyspace-events', 'Ex')).toBe('OK');
   expect(await shown()).toEqual(expected);
 
-  await servers[1]!.end('SIGTERM');
-  expect(readFileSync(files[1]!, 'utf8')).toContain('maxmemory 8388608');
-  await startWithFile(files[1]!);
+  await second.stop();
+  expect(second.text).toContain('maxmemory 8388608');
+  await second.start().ready();
   expect(await shown()).toEqual(expected);
 });

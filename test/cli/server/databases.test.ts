@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { freePortRange } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
-import { aofOf, run, ServerProcess, temporaryDir } from '../server-process.ts';
+import { aofOf, run, ServerProcess, serverSites, temporaryDir } from '../server-process.ts';
 
 const PROBLEM = 'database 40 is in use, but databases is 16: set databases to 41 or more';
 
@@ -21,8 +21,7 @@ it.each([
   const runWith64 = async (...lines: readonly string[]) => {
     const server = await new ServerProcess(dir, port, ...args, '--databases', '64').ready();
     const replies = await run(port, ...lines, 'SAVE');
-    server.child.kill('SIGTERM');
-    await server.ended;
+    await server.end('SIGTERM');
     return replies;
   };
   await runWith64('SET k low', 'SELECT 20', 'SET k v', 'SELECT 40', 'SET k high');
@@ -39,11 +38,8 @@ it('a server refuses an append-only file that selects a database beyond database
 });
 
 it('a node with fewer databases than another keeps serving, but saves no incomplete file', SLOW, async () => {
-  const base = await freePortRange(3);
-  const peers = [0, 1, 2].map(i => `127.0.0.1:${base + i + 10_000}`).join();
-  const start = (databases: string, i: number) =>
-    new ServerProcess(temporaryDir(), base + i, '--join', peers, '--databases', databases).ready();
-  await Promise.all(['64', '16', '16'].map(start));
-  expect(await run(base, 'SELECT 40', 'SET k v', 'SAVE')).toEqual(['OK', 'OK', 'OK']);
-  expect(await run(base + 1, 'SAVE', 'SET k v')).toEqual([`-ERR ${PROBLEM}`, 'OK']);
+  const [many, ...few] = await serverSites('--databases', '16');
+  await Promise.all([many.start('--databases', '64'), ...few.map(site => site.start())].map(server => server.ready()));
+  expect(await run(many.port, 'SELECT 40', 'SET k v', 'SAVE')).toEqual(['OK', 'OK', 'OK']);
+  expect(await run(few[0].port, 'SAVE', 'SET k v')).toEqual([`-ERR ${PROBLEM}`, 'OK']);
 });

@@ -1,14 +1,14 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { renamesOf } from '../../../src/cli/server/renames.ts';
 import { hasRedis } from '../../commands/redis-process.ts';
-import { RedisServer } from '../../migration/redis-server.ts';
+import { startRedis } from '../../migration/redis-server.ts';
 import { freePortRange } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
 import { until } from '../../support/until.ts';
-import { CoterieProcess, coterie } from '../coterie-process.ts';
-import { aofOf, run, ServerProcess, temporaryDir } from '../server-process.ts';
+import { coterie, startCoterie } from '../coterie-process.ts';
+import { aofOf, run, ServerProcess, serverSites, temporaryDir } from '../server-process.ts';
 
 const rename = (...pairs: readonly string[]) => pairs.flatMap(pair => ['--rename-command', ...pair.split('=')]);
 const UNKNOWN = expect.stringMatching(/^-ERR unknown command '/);
@@ -59,31 +59,26 @@ it(
   'replicas without the directive run a script as the node of its client does, also after a restart',
   SLOW,
   async () => {
-    const base = await freePortRange(3);
-    const ports = [base, base + 1, base + 2];
-    const dirs = ports.map(temporaryDir);
-    const peers = ['--join', ports.map(port => `127.0.0.1:${port + 10_000}`).join()];
-    const start = (i: number, ...args: readonly string[]) =>
-      new ServerProcess(dirs[i]!, ports[i]!, ...peers, ...args).ready();
-    const servers = await Promise.all([start(0, ...rename('INCR=bump')), start(1), start(2)]);
+    const [a, b, c] = await serverSites();
+    const servers = await Promise.all(
+      [a.start(...rename('INCR=bump')), b.start(), c.start()].map(each => each.ready()),
+    );
     expect(
-      await run(base, "EVAL redis.pcall('incr','n');return(redis.call('bump','n')+redis.call('bump','n')) 0"),
+      await run(a.port, "EVAL redis.pcall('incr','n');return(redis.call('bump','n')+redis.call('bump','n')) 0"),
     ).toEqual([3]);
     await Promise.all(servers.map(server => server.kill()));
-    await Promise.all([start(1), start(2)]);
-    expect(await run(base + 1, 'GET n')).toEqual(['2']);
+    await Promise.all([b.start().ready(), c.start().ready()]);
+    expect(await run(b.port, 'GET n')).toEqual(['2']);
   },
 );
 
 it.runIf(hasRedis())('import --follow --replace empties a full cluster whose FLUSHDB is disabled', SLOW, async () => {
-  const [source, port] = [await RedisServer.start(), await freePortRange(1)];
-  onTestFinished(() => source.stop());
+  const [source, port] = [await startRedis(), await freePortRange(1)];
   await source.client.set('new', '1');
   await new ServerProcess(temporaryDir(), port, ...rename('FLUSHDB=', 'FLUSHALL=')).ready();
   await run(port, `MSET ${Array.from({ length: 2500 }, (_, i) => `old${i} ${'x'.repeat(500)}`).join(' ')}`);
   await run(port, 'CONFIG SET maxmemory 1mb');
-  const importer = new CoterieProcess(['import', '--follow', '--replace', '-p', String(port), source.replicaUrl]);
-  onTestFinished(() => void importer.child.kill('SIGKILL'));
+  startCoterie(['import', '--follow', '--replace', '-p', String(port), source.replicaUrl]);
   await until('the import has loaded the key', async () => (await run(port, 'GET new'))[0] === '1');
   expect(await run(port, 'KEYS old*')).toEqual([[]]);
 });

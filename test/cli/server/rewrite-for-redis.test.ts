@@ -2,13 +2,11 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { sendRequests } from '../../../src/tools/redis-client/resp-client.ts';
 import { hasRedis72, REDIS_SERVER } from '../../commands/redis-process.ts';
 import { SLOW } from '../../support/long.ts';
 import { Subprocess } from '../../support/subprocess.ts';
-import { DEADLINE_MS } from '../../support/until.ts';
 import { configuredServer } from '../configured-servers.ts';
-import { run } from '../server-process.ts';
+import { run, send } from '../server-process.ts';
 
 /** Each setting gets the first value of a row that it accepts. */
 const VALUES = [
@@ -33,7 +31,7 @@ it.skipIf(!hasRedis72()).each(VALUES)('Redis starts with a rewritten file: %s', 
   const [before] = (await run(port, 'CONFIG GET *')) as [string[]];
   const names = before.filter((name, i) => i % 2 === 0 && !KEPT.test(name));
   const changes = names.flatMap(name => values.toReversed().map(value => ['CONFIG', 'SET', name, value]));
-  await sendRequests({ host: '127.0.0.1', port }, changes, DEADLINE_MS);
+  await send(port, ...changes);
   const commands = [
     'CONFIG SET dir moved requirepass p',
     ...USERS.map(user => `ACL SETUSER ${user}`),

@@ -6,11 +6,12 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { RespConnection } from '../../../src/tools/redis-client/resp-client.ts';
-import { freePorts } from '../../support/free-ports.ts';
+import { sendRaw } from '../../support/clients.ts';
+import { freePort, freePorts } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { DEADLINE_MS, until } from '../../support/until.ts';
-import { CoterieProcess, coterie } from '../coterie-process.ts';
+import { CoterieProcess, coterie, failure } from '../coterie-process.ts';
 import { run, ServerProcess, temporaryDir } from '../server-process.ts';
 
 /** An address of this machine that is not the loopback interface. */
@@ -44,8 +45,7 @@ describe('coterie server with a redis.conf', () => {
     await server.printed(/Ready to accept connections/);
   });
   afterAll(async () => {
-    server.child.kill('SIGKILL');
-    await server.ended;
+    await server.kill();
     rmSync(dir, { recursive: true });
   });
 
@@ -114,12 +114,7 @@ describe('coterie server with a redis.conf', () => {
   });
 
   it('closes idle clients after timeout, but not blocked or subscribed ones', SLOW, async () => {
-    const open = (command: string): Socket => {
-      const socket = connect(port, '127.0.0.1').resume();
-      socket.write(`${command}\r\n`);
-      onTestFinished(() => void socket.destroy());
-      return socket;
-    };
+    const open = (command: string): Socket => sendRaw(port, `${command}\r\n`).resume();
     const waiting = ['BLPOP nothing 0', 'SUBSCRIBE news', 'MONITOR'].map(open);
     await run(port, 'CONFIG SET timeout 1');
     await once(open('PING'), 'close');
@@ -130,14 +125,13 @@ describe('coterie server with a redis.conf', () => {
 
 it('coterie server becomes a daemon with a pidfile and a logfile that can be rotated', SLOW, async () => {
   const dir = temporaryDir();
-  const [port] = (await freePorts(1)) as [number];
+  const port = await freePort();
   const args = ['--daemonize', 'yes', '--pidfile', 'pid', '--logfile', 'log', '--requirepass', 'sesame'];
   expect((await new ServerProcess(dir, port, ...args, '--bus-port', '0').ended).status).toBe(0);
   const pid = Number(readFileSync(join(dir, 'pid'), 'utf8'));
   onTestFinished(() => void (existsSync(join(dir, 'pid')) && process.kill(pid, 'SIGKILL')));
   expect(readFileSync(`/proc/${pid}/cmdline`, 'utf8')).not.toContain('sesame');
-  const second = new ServerProcess(dir, port, ...args);
-  expect([(await second.ended).status, second.stderr]).toEqual([1, expect.stringContaining('is in use')]);
+  await new ServerProcess(dir, port, ...args).expectRefusal('is in use');
   renameSync(join(dir, 'log'), join(dir, 'log.1'));
   process.kill(pid, 'SIGTERM');
   await until('the pidfile is gone', () => !existsSync(join(dir, 'pid')));
@@ -162,7 +156,7 @@ describe('A mistake is explained:', () => {
     [['server', '--user', 'ann', '+nothing'], '--user: +nothing: Unknown command'],
     [['server', '--sentinel'], 'every node is a sentinel'],
   ])('%j', async (args, message) => {
-    expect(await coterie(args)).toMatchObject({ status: 2, stderr: expect.stringContaining(message) });
+    expect(await coterie(args)).toMatchObject(failure(message, 2));
   });
 
   it('a redis.conf that includes itself, or is given to coterie start', async () => {

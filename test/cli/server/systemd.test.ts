@@ -7,7 +7,7 @@ import { freePortRange } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
 import { readFile } from '../../support/read-file.ts';
 import { mayMount, SmallFileSystem } from '../../support/small-file-system.ts';
-import { coterie } from '../coterie-process.ts';
+import { coterie, failure } from '../coterie-process.ts';
 import { run, ServerProcess, startWithFile, temporaryDir } from '../server-process.ts';
 
 const has = (program: string) => spawnSync(program, ['--version']).status === 0;
@@ -81,7 +81,7 @@ it.runIf(has('systemd-notify') && has('python3'))(
     const [file, socket] = [join(dir, 'redis.conf'), join(dir, 'notify')];
     writeFileSync(file, `port ${port}\ndir ${dir}\nsupervised auto\ndaemonize yes\npidfile pid\n`);
     const failed = await coterie(['server', file, '--bind', '127.0.0.1'], { NOTIFY_SOCKET: socket });
-    expect(failed).toMatchObject({ status: 1, stderr: expect.stringContaining('systemd-notify failed') });
+    expect(failed).toMatchObject(failure('systemd-notify failed'));
 
     const receiver = spawn('python3', ['-c', RECEIVER, socket]);
     onTestFinished(() => void receiver.kill());

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { coterie } from '../coterie-process.ts';
 import { FakeCluster, fields } from '../fake-cluster.ts';
 
@@ -6,7 +6,6 @@ let cluster: FakeCluster;
 beforeEach(async () => {
   cluster = await FakeCluster.start();
 });
-afterEach(() => cluster.stop());
 
 const backup = (...args: readonly string[]) => coterie(['backup', '-p', cluster.port, ...args]);
 
@@ -29,7 +28,6 @@ it('with --all, contacts a node directly if the request cannot be forwarded, and
   expect(stderr).toBe(
     'coterie: n2: ERR Cannot back up: No space left on device\ncoterie: n3: no backup was made: the node is dead\n',
   );
-  other.stop();
 });
 
 it('names the contacted node too, because the next connection through a load balancer may reach another', async () => {

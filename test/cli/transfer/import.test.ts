@@ -1,13 +1,13 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { Crc64 } from '../../../src/protocol/rdb/crc64.ts';
 import { RdbOutput } from '../../../src/protocol/rdb/rdb-output.ts';
 import { ENCODING, ListOutput } from '../../../src/protocol/rdb/value-output.ts';
 import { SLOW } from '../../support/long.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
-import { coterie } from '../coterie-process.ts';
+import { coterie, failure } from '../coterie-process.ts';
 import { FakeCluster, fields } from '../fake-cluster.ts';
 
 const HEADER = 'REDIS0012';
@@ -23,7 +23,6 @@ beforeEach(async () => {
   cluster = await FakeCluster.start();
   cluster.keyspaces.push(fields({ db: '3', name: 'strong', policy: 'strong' }));
 });
-afterEach(() => cluster.stop());
 
 /** An RDB file with its checksum. */
 function fileOf(write: (output: RdbOutput) => void, header = HEADER): Buffer {
@@ -191,10 +190,9 @@ describe('A file of a later server', () => {
   });
 
   it('is refused if Valkey has saved it while slots were moving to it', async () => {
-    const { status, stderr } = await importingBytes(
-      fileOf(output => output.raw(Buffer.of(243, 1, 106, 0)), 'VALKEY080'),
+    expect(await importingBytes(fileOf(output => output.raw(Buffer.of(243, 1, 106, 0)), 'VALKEY080'))).toMatchObject(
+      failure('saved during a slot migration'),
     );
-    expect([status, stderr]).toEqual([1, expect.stringContaining('saved during a slot migration')]);
   });
 
   it('has its version named if that is unknown and cannot be read', async () => {
@@ -208,10 +206,9 @@ describe('A file of a later server', () => {
   it('is read from Valkey 9, up to a type that is unknown here', async () => {
     const file = fileOf(output => addString(output, 'a', '1'), 'VALKEY080');
     expect(await importingBytes(file)).toMatchObject({ status: 0, stderr: '' });
-    const { status, stderr } = await importingBytes(
-      fileOf(output => output.raw(Buffer.of(23, 1, 104, 0)), 'VALKEY080'),
+    expect(await importingBytes(fileOf(output => output.raw(Buffer.of(23, 1, 104, 0)), 'VALKEY080'))).toMatchObject(
+      failure("Valkey's value type 23"),
     );
-    expect([status, stderr]).toEqual([1, expect.stringContaining("Valkey's value type 23")]);
   });
 });
 
@@ -258,8 +255,7 @@ describe('An append-only file', () => {
       `${path}.manifest`,
       'file appendonly.aof seq 1 type b\nfile appendonly.aof.1.incr.aof seq 1 type i\n',
     );
-    const { status, stderr } = await importing(path);
-    expect([status, stderr]).toEqual([1, expect.stringContaining('is one part of an append-only file')]);
+    expect(await importing(path)).toMatchObject(failure('is one part of an append-only file'));
   });
 });
 
@@ -318,7 +314,6 @@ describe('A usage error is rejected before any key is set:', () => {
     [undefined, 'the connection was closed'],
   ])('a server that replies %j to the password', async (answer, sentence) => {
     const redis = await FakeCluster.start();
-    onTestFinished(() => redis.stop());
     redis.answer = () => {
       if (answer === undefined) redis.hangUp();
       return answer;

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { SLOW } from '../../support/long.ts';
 import { backupMaker } from '../../tools/backup/backups.ts';
 import { coterie } from '../coterie-process.ts';
@@ -25,7 +25,6 @@ beforeEach(async () => {
   let transactions = -1;
   cluster.answer = words => (words[0] === 'EXEC' && refused.has(++transactions) ? UNAVAILABLE : runOnLists(words));
 });
-afterEach(() => cluster.stop());
 
 function runOnLists([command, key = '', ...rest]: readonly string[]): string | undefined {
   if (command === 'LLEN') return `:${lists.get(key)?.length ?? 0}\r\n`;

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { DiskTable } from '../../../src/lib/ports/disk-tables.ts';
 import { CACHES_KEY } from '../../../src/node/persistence/node-table.ts';
 import { CHECKPOINT_KEY } from '../../../src/protocol/redis/key-limits.ts';
@@ -18,7 +18,6 @@ let cluster: FakeCluster;
 beforeEach(async () => {
   cluster = await FakeCluster.start();
 });
-afterEach(() => cluster.stop());
 
 const restore = (...from: readonly string[]) => coterie(['restore', '-p', cluster.port, '--from', ...from]);
 

@@ -1,11 +1,7 @@
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { remoteRegionsIn } from '../../../src/cli/admin/region-table.ts';
 import type { RemoteRegion } from '../../../src/lib/remote-regions.ts';
-import { freePorts } from '../../support/free-ports.ts';
-import { temporaryDirectory } from '../../support/temporary-directory.ts';
-import { flagsOf, nodesSeenBy, TestCluster, TestNode } from '../test-cluster.ts';
+import { nodesSeenBy, ON_DISK, TestCluster, type TestNode, WITH_HTTP } from '../test-cluster.ts';
 import { WideAreaNetwork } from './wide-area-network.ts';
 
 /** The region of each node, by index. */
@@ -15,9 +11,7 @@ export const INDEXES = [...REGION_OF.keys()];
 /** Six processes with data directories. Links within a region are direct, and the others cross `network`. */
 export class TwoRegions {
   readonly network: WideAreaNetwork;
-  cluster = new TestCluster([]);
-  readonly #directory = temporaryDirectory();
-  #httpPorts: readonly number[] = [];
+  readonly cluster = new TestCluster();
   #operators: readonly Redis[] = [];
 
   constructor(roundTripMs: number) {
@@ -25,26 +19,17 @@ export class TwoRegions {
   }
 
   async start(extra: readonly string[]): Promise<void> {
-    const [ports, busPorts, httpPorts] = [await freePorts(6), await freePorts(6), await freePorts(6)];
-    const routes = await Promise.all(busPorts.map(async port => [port, await this.network.routeTo(port)]));
-    const nodes = REGION_OF.map((region, i) => {
-      const name = `n${i + 1}`;
-      const flags = flagsOf({
-        region,
-        join: busPorts.map(port => `127.0.0.1:${port}`).join(),
-        'data-dir': join(this.#directory, name),
-        'http-port': httpPorts[i]!,
-      });
-      return new TestNode(name, ports[i]!, busPorts[i]!, [...flags, ...extra], {
+    const { nodes } = this.cluster;
+    const regionOf = (node: TestNode): string => REGION_OF[nodes.indexOf(node)]!;
+    await this.cluster.create(REGION_OF.length, node => ['--region', regionOf(node), ON_DISK, WITH_HTTP, extra]);
+    const routes = await Promise.all(nodes.map(async ({ busPort }) => [busPort, await this.network.routeTo(busPort)]));
+    for (const node of nodes)
+      node.env = {
         NODE_OPTIONS: `--import ${new URL('routes.mjs', import.meta.url)}`,
-        ROUTES: JSON.stringify(Object.fromEntries(routes.filter((_, other) => REGION_OF[other] !== region))),
-      });
-    });
-    this.cluster = new TestCluster(nodes);
-    this.#httpPorts = httpPorts;
-    for (const node of nodes) node.start();
-    await this.cluster.untilWhole();
-    this.#operators = INDEXES.map(index => this.cluster.client(index));
+        ROUTES: JSON.stringify(Object.fromEntries(routes.filter((_, other) => REGION_OF[other] !== regionOf(node)))),
+      };
+    await this.cluster.start();
+    this.#operators = this.cluster.clients();
   }
 
   /** A client of database 0 with its default levels, or of database 1 at `local-quorum`. */
@@ -56,7 +41,7 @@ export class TwoRegions {
   }
 
   urlOf(index: number): string {
-    return `http://127.0.0.1:${this.#httpPorts[index]}/`;
+    return `http://127.0.0.1:${this.cluster.nodes[index]!.httpPort}/`;
   }
 
   /** The other region as each node sees it. */
@@ -74,8 +59,7 @@ export class TwoRegions {
   }
 
   async stop(): Promise<void> {
-    await this.cluster.stop();
+    await this.cluster.close();
     this.network.close();
-    rmSync(this.#directory, { recursive: true, force: true });
   }
 }

@@ -1,8 +1,8 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { NODE_FLAGS } from '../../../src/io/process/process-tuning.ts';
-import { CoterieProcess } from '../../cli/coterie-process.ts';
+import { startCoterie } from '../../cli/coterie-process.ts';
 import { SLOW } from '../../support/long.ts';
 
 const MODULE = JSON.stringify(new URL('../../../src/io/process/process-tuning.ts', import.meta.url));
@@ -76,8 +76,7 @@ it('Neither the tuning at startup nor a collection makes V8 reject cached code',
 });
 
 it('coterie start runs with the flags of Node.js that it needs', SLOW, async () => {
-  const node = new CoterieProcess(['start', '--port', '0', '--bus-port', '0']);
-  onTestFinished(() => void node.child.kill('SIGKILL'));
+  const node = startCoterie(['start', '--port', '0', '--bus-port', '0']);
   await node.printed(/listening/);
   const command = readFileSync(`/proc/${node.child.pid}/cmdline`, 'utf8').split('\0');
   expect(command).toEqual(expect.arrayContaining([...NODE_FLAGS]));

@@ -5,7 +5,7 @@ import * as fc from 'fast-check';
 import { Redis } from 'ioredis';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { DescriptorBudget, maxClientsByOpenFiles } from '../../../src/io/startup/open-files.ts';
-import { CoterieProcess } from '../../cli/coterie-process.ts';
+import { CoterieProcess, startCoterie } from '../../cli/coterie-process.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
 import { flagsOf } from '../../e2e/test-cluster.ts';
 import { freePorts } from '../../support/free-ports.ts';
@@ -71,11 +71,7 @@ describe('A node with few descriptors', () => {
     await until('most are closed', () => idle.filter(({ destroyed }) => !destroyed).length < 0.7 * OPEN_FILES);
     expect(readdirSync(`/proc/${node.child.pid}/fd`).length).toBeLessThan(0.9 * OPEN_FILES);
 
-    const joiner = new CoterieProcess(
-      ['start', '--name', 'n2', '--port', '0', '--join', `127.0.0.1:${ports[1]}`],
-      PASSWORD,
-    );
-    onTestFinished(() => joiner.kill());
+    const joiner = startCoterie(['start', '--name', 'n2', '--port', '0', '--join', `127.0.0.1:${ports[1]}`], PASSWORD);
     await Promise.all([node.printed(/link up/), joiner.printed(/link up/)]);
     expect(await client.set('k', 'w')).toBe('OK');
     expect(node.output).not.toContain('EMFILE');

@@ -13,7 +13,6 @@ const membersOf = (...nodes: readonly FakeCluster[]) =>
 async function startNode(): Promise<FakeCluster> {
   const node = await FakeCluster.start();
   node.keyspaces = [fields({ ...STRONG, 'ttl-ms': '0' })];
-  onTestFinished(() => node.stop());
   return node;
 }
 

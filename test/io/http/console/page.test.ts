@@ -3,7 +3,7 @@ import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type CoterieNode, startNode } from '../../../../src/index.ts';
 import type { Overview } from '../../../../src/node/reporting/views.ts';
-import { TestCluster, type TestNode } from '../../../e2e/test-cluster.ts';
+import { sharedCluster, type TestNode } from '../../../e2e/test-cluster.ts';
 import { SLOW } from '../../../support/long.ts';
 import { CHROMIUM } from '../../../support/tools.ts';
 import { DEADLINE_MS, until } from '../../../support/until.ts';
@@ -27,18 +27,18 @@ async function startLockedNode(): Promise<CoterieNode> {
 // Most tests share three processes, and the last ones kill and stop them.
 describe.runIf(CHROMIUM)('The console in a browser', () => {
   let browser: Browser;
-  let cluster: TestCluster;
+  const cluster = sharedCluster(3, ['--http-port', '0']);
   let client: Redis;
 
   beforeAll(async () => {
-    [browser, cluster] = await Promise.all([launchBrowser(), TestCluster.start(3, ['--http-port', '0'])]);
+    browser = await launchBrowser();
     client = cluster.client(1, 1);
     await client.client('SETNAME', HOSTILE_NAME);
     await client.config('SET', 'slowlog-log-slower-than', '0');
     await client.set(HOSTILE_KEY, 'a secret');
     await client.config('SET', 'slowlog-log-slower-than', '-1');
   });
-  afterAll(() => Promise.all([browser?.close(), cluster?.stop()]));
+  afterAll(() => browser?.close());
 
   const headline = (page: Page, text: string | RegExp): Promise<void> =>
     page.getByRole('heading', { level: 1, name: text }).waitFor();
