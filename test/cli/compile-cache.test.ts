@@ -1,19 +1,17 @@
-import { readdirSync, rmSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { freePortRange } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
-import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { CoterieProcess } from './coterie-process.ts';
+import { temporaryDir } from './server-process.ts';
 
 describe('The compile cache', () => {
   let home: string;
 
   beforeEach(() => {
-    home = temporaryDirectory();
+    home = temporaryDir();
   });
-
-  afterEach(() => rmSync(home, { recursive: true }));
 
   /** Runs a command that exits at once. @returns its status and the files that it leaves below `home`. */
   async function run(env: Readonly<Record<string, string>>, cache: string): Promise<[number | null, number]> {

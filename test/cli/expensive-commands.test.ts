@@ -1,11 +1,11 @@
 // @module-tag heavy
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { uncoveredCommands } from '../container/coverage.ts';
 import { runScenario, SERVER_FLAGS, type SmallNode } from '../container/run-scenario.ts';
 import { SCENARIOS } from '../container/scenarios.ts';
 import { freePortRange } from '../support/free-ports.ts';
 import { LONG_ONLY, SLOW } from '../support/long.ts';
-import { CoterieProcess } from './coterie-process.ts';
+import { type CoterieProcess, startCoterie } from './coterie-process.ts';
 import { temporaryDir } from './server-process.ts';
 
 /** Half the heap of a container of 512 MiB. `npm run test:container` runs all cases in a real one. */
@@ -16,10 +16,9 @@ async function smallNode(): Promise<SmallNode> {
   let server: CoterieProcess | undefined;
   const kill = async (): Promise<void> => void (await server?.end('SIGKILL'));
   const start = async (): Promise<void> => {
-    server = new CoterieProcess(['server', '--dir', dir, '--port', String(port), ...SERVER_FLAGS], ENVIRONMENT);
+    server = startCoterie(['server', '--dir', dir, '--port', String(port), ...SERVER_FLAGS], ENVIRONMENT);
     await server.printed(/Ready to accept connections/);
   };
-  onTestFinished(kill);
   return { port, start, kill };
 }
 

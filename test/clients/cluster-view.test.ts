@@ -1,7 +1,6 @@
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { expect, it, onTestFinished } from 'vitest';
-import { coterie } from '../cli/coterie-process.ts';
 import { run } from '../cli/server-process.ts';
 import { untilShards } from '../e2e/shards-of.ts';
 import { flagsOf, ON_DISK, PRESET, startCluster } from '../e2e/test-cluster.ts';
@@ -79,7 +78,7 @@ it('cluster clients write to each master and scan each key once, through a resha
   }
 
   await check('at the start', 3);
-  expect(await coterie(['reshard', '-p', `${port}`, '--db', '0', '--shards', '5'])).toMatchObject({ status: 0 });
+  expect(await cluster.cli('reshard', '--db', '0', '--shards', '5')).toMatchObject({ status: 0 });
   await check('after a resharding', 5);
   expect(await cluster.nodes[4]!.cli('leave')).toMatchObject({ status: 0 });
   await check('after a leave', 4);

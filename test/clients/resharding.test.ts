@@ -1,5 +1,4 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { coterie } from '../cli/coterie-process.ts';
 import { ON_DISK, startCluster } from '../e2e/test-cluster.ts';
 import { addressesOf, JAVA, Writer } from './writer.ts';
 
@@ -31,7 +30,7 @@ it.each([
   await allContinue();
 
   for (const shards of [6, 2]) {
-    const resharding = coterie(['reshard', '-p', String(ports[0]), '--db', '0', '--shards', String(shards)]);
+    const resharding = cluster.cli('reshard', '--db', '0', '--shards', String(shards));
     if (hasKills) {
       await allContinue();
       await allContinue();

@@ -1,12 +1,13 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
 import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
-import { hasRedis72, RedisProcess } from '../commands/redis-process.ts';
+import { hasRedis72, type RedisProcess } from '../commands/redis-process.ts';
 import type { LinkedNodes } from '../node/linked-nodes.ts';
 import { defaultNodes } from '../records/transactions/transaction-nodes.ts';
 import { SLOW } from '../support/long.ts';
+import { sharedComparison } from './shared-comparison.ts';
 
 /** Texts have spaces in place of line ends. */
 interface Connection {
@@ -119,18 +120,13 @@ async function transcriptOf(
 }
 
 describe.runIf(hasRedis72())('Each combination of the options of CLIENT TRACKING', () => {
-  let redis: RedisProcess;
+  const shared = sharedComparison();
   const expected: (readonly string[])[] = [];
-
-  beforeAll(async () => {
-    redis = await RedisProcess.start();
-  });
-  afterAll(() => redis.stop());
 
   it.each([0, 1, 2, 3])('gets the messages of Redis 7.2 in database %i', SLOW, async db => {
     const nodes = defaultNodes(1);
     for (const [i, each] of CASES.entries()) {
-      expected[i] ??= await transcriptOf(onRedis(redis), 0, each);
+      expected[i] ??= await transcriptOf(onRedis(shared.redis), 0, each);
       expect(await transcriptOf(onCoterie(nodes), db, each), JSON.stringify(each)).toEqual(expected[i]);
     }
   });

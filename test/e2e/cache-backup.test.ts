@@ -1,7 +1,7 @@
 // @module-tag slow
 
 import { expect, it } from 'vitest';
-import { type coterie, failure } from '../cli/coterie-process.ts';
+import { failure } from '../cli/coterie-process.ts';
 import { ON_DISK, sharedCluster, withConfig } from './test-cluster.ts';
 
 const CONFIG = `
@@ -14,7 +14,7 @@ keyspaces:
 const cluster = sharedCluster(1, [withConfig(CONFIG), ON_DISK]);
 
 /** Backs up the node and deletes all keys. @returns the function that restores them. */
-async function backUpAndFlush(name: string): Promise<() => ReturnType<typeof coterie>> {
+async function backUpAndFlush(name: string): Promise<() => Promise<object>> {
   const backup = await cluster.backUp(name);
   await cluster.client(0).flushall();
   return () => cluster.cli('restore', '--from', backup);

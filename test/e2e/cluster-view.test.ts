@@ -19,21 +19,18 @@ const names = { 'cluster-announce-hostname': 'localhost', 'cluster-preferred-end
 const cluster = sharedCluster(3, ({ name: zone }) =>
   flagsOf({ preset: 'redis', shards: 3, 'cluster-view': 'redis', 'replica-ports': '0,0', zone, ...names }),
 );
-let port: number;
-
 beforeAll(async () => {
-  port = cluster.port;
   for (const node of cluster.nodes) await untilShards(node.port, 3);
   await until(
     'there are six replicas',
-    async () => String(await run(port, 'CLUSTER NODES')).split('slave').length === 7,
+    async () => String(await run(cluster.port, 'CLUSTER NODES')).split('slave').length === 7,
   );
-  await run(port, 'COTERIE STANDALONE', `MSET ${KEYS.join(' v ')} v`);
+  await run(cluster.port, 'COTERIE STANDALONE', `MSET ${KEYS.join(' v ')} v`);
 });
 
 it('a cluster client reads a large value from masters and replicas, by their host names', async () => {
   const client = await createCluster({
-    rootNodes: [{ url: `redis://127.0.0.1:${port}` }],
+    rootNodes: [{ url: `redis://127.0.0.1:${cluster.port}` }],
     useReplicas: true,
   }).connect();
   onTestFinished(() => client.destroy());
@@ -41,14 +38,16 @@ it('a cluster client reads a large value from masters and replicas, by their hos
   const large = 'x'.repeat(2 << 20);
   await client.set('large', large);
   for (let i = 0; i < 3; i++) await until('the value is read', async () => (await client.get('large')) === large);
-  expect(String(await run(port, 'INFO server', 'HELLO'))).toMatch(/availability_zone:n1.*availability_zone,n1/s);
+  expect(String(await run(cluster.port, 'INFO server', 'HELLO'))).toMatch(
+    /availability_zone:n1.*availability_zone,n1/s,
+  );
 });
 
 it.runIf(hasRedis())('redis-cli --cluster backup saves each key once', async () => {
   // A busy machine may hold an election during an attempt.
   await until('a backup has each key once', async () => {
     const directory = temporaryDir();
-    await promisify(execFile)('redis-cli', ['--cluster', 'backup', `127.0.0.1:${port}`, directory]);
+    await promisify(execFile)('redis-cli', ['--cluster', 'backup', `127.0.0.1:${cluster.port}`, directory]);
     return (
       readdirSync(directory)
         .flatMap(name => keysIn(join(directory, name)))
@@ -60,10 +59,10 @@ it.runIf(hasRedis())('redis-cli --cluster backup saves each key once', async () 
 
 it("Coterie's own tools see the whole keyspace", async () => {
   const file = join(temporaryDir(), 'all.rdb');
-  expect(await coterie(['export', '-p', `${port}`, file])).toMatchObject({ status: 0 });
-  await run(port, 'COTERIE STANDALONE', 'FLUSHALL');
-  expect(await coterie(['import', '-p', `${port}`, file])).toMatchObject({ status: 0 });
-  expect(await run(port, 'COTERIE STANDALONE', `EXISTS ${KEYS.join(' ')}`)).toEqual(['OK', KEYS.length]);
+  expect(await cluster.cli('export', file)).toMatchObject({ status: 0 });
+  await run(cluster.port, 'COTERIE STANDALONE', 'FLUSHALL');
+  expect(await cluster.cli('import', file)).toMatchObject({ status: 0 });
+  expect(await run(cluster.port, 'COTERIE STANDALONE', `EXISTS ${KEYS.join(' ')}`)).toEqual(['OK', KEYS.length]);
 });
 
 it.each([

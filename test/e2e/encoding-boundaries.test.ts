@@ -76,6 +76,7 @@ const PACKING = ['hash', 'set', 'zset'].flatMap(type => [`--${type}-max-listpack
 
 const cluster = sharedCluster(1, PRESET);
 let client: Redis;
+
 beforeAll(() => {
   client = cluster.client(0);
 });

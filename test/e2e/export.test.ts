@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { requestRdb } from '../../src/tools/rdb/replica-stream.ts';
-import { coterie, failure } from '../cli/coterie-process.ts';
+import { failure } from '../cli/coterie-process.ts';
 import { run, temporaryDir } from '../cli/server-process.ts';
 import { hasRedis, REDIS_CLI } from '../commands/redis-process.ts';
 import { RedisServer, startRedis } from '../migration/redis-server.ts';
@@ -20,24 +20,22 @@ import { sharedCluster } from './test-cluster.ts';
 describe.runIf(hasRedis())('An export', () => {
   const cluster = sharedCluster(1);
   let strong: Redis;
-  let port: number;
   /** Gets the same writes as the cluster. */
   let twin: RedisServer;
 
   beforeAll(async () => {
     twin = await RedisServer.start();
     strong = cluster.client(0, 3);
-    port = cluster.port;
   });
   afterAll(() => twin?.stop());
   beforeEach(() => Promise.all([strong.flushall(), twin.client.flushall()]));
 
-  const exporting = (...args: readonly string[]) => coterie(['export', '-p', `${port}`, ...args]);
+  const exporting = (...args: readonly string[]) => cluster.cli('export', ...args);
 
   it('has all keyspaces, types, expiries, consumer groups and functions, by each of the three ways', SLOW, async () => {
     await fill(twin.client, 120);
     const map = Array.from({ length: 13 }, (_, db) => `${db}=${db + 3}`).join(',');
-    expect(await coterie(['import', '-p', `${port}`, '--map', map, twin.url])).toMatchObject({ status: 0 });
+    expect(await cluster.cli('import', '--map', map, twin.url)).toMatchObject({ status: 0 });
     for (let db = 12; db >= 0; db--) await twin.client.swapdb(db, db + 3);
     const lines = [
       `SET long ${'x'.repeat(300_000)}`,
@@ -49,10 +47,10 @@ describe.runIf(hasRedis())('An export', () => {
       'EXPIRE set 3600',
       'ZADD z 0.5 a',
     ];
-    for (const db of [0, 1, 2]) for (const each of [port, twin.port]) await run(each, `SELECT ${db}`, ...lines);
+    for (const db of [0, 1, 2]) for (const each of [cluster.port, twin.port]) await run(each, `SELECT ${db}`, ...lines);
 
     const [byCli, byExport] = [temporaryDir(), temporaryDir()];
-    await promisify(execFile)(REDIS_CLI, ['-p', `${port}`, '--rdb', join(byCli, 'dump.rdb')]);
+    await promisify(execFile)(REDIS_CLI, ['-p', `${cluster.port}`, '--rdb', join(byCli, 'dump.rdb')]);
     expect(await exporting(join(byExport, 'dump.rdb'))).toMatchObject({ status: 0, stderr: '' });
     const copies = [await startRedis(['--dir', byCli]), await startRedis(['--dir', byExport]), await startRedis()];
     expect(await exporting(copies[2]!.url)).toMatchObject({ status: 0, stderr: '' });
@@ -96,13 +94,13 @@ describe.runIf(hasRedis())('An export', () => {
     // A client that leaves frees the node for the next one.
     // Whether a read or a write meets its reset first is a matter of chance.
     for (let left = 1; left <= 10; left++) {
-      const leaving = connect(port, '127.0.0.1');
+      const leaving = connect(cluster.port, '127.0.0.1');
       await requestRdb(leaving, []);
       await once(leaving.resetAndDestroy(), 'close');
       await until('the node notices', () => cluster.nodes[0]!.output.split('stopped sending an RDB').length > left);
     }
 
-    const socket = connect(port, '127.0.0.1');
+    const socket = connect(cluster.port, '127.0.0.1');
     const file = await requestRdb(socket, []);
     if ('refusal' in file) throw new Error(file.refusal);
 
@@ -125,8 +123,8 @@ describe.runIf(hasRedis())('An export', () => {
     await strong.call('HEXPIRE', 'h', 3_600, 'FIELDS', 1, 'a');
     const path = join(temporaryDir(), 'dump.rdb');
     expect(await exporting(path)).toMatchObject({ status: 0, stderr: expect.stringContaining('needs Redis 7.4') });
-    expect(await coterie(['import', '-p', `${port}`, '--map', '3=4', path])).toMatchObject({ status: 0 });
-    const [, ttls] = await run(port, 'SELECT 4', 'HTTL h FIELDS 2 a b');
+    expect(await cluster.cli('import', '--map', '3=4', path)).toMatchObject({ status: 0 });
+    const [, ttls] = await run(cluster.port, 'SELECT 4', 'HTTL h FIELDS 2 a b');
     expect(ttls).toEqual([expect.closeTo(3_600, -3), -1]);
 
     expect(await exporting(`${twin.url}/0`)).toMatchObject(failure('--no-field-expiry'));
@@ -144,7 +142,7 @@ describe.runIf(hasRedis())('An export', () => {
 
   it('is refused with the reason, and leaves no file', async () => {
     const directory = temporaryDir();
-    await run(port, 'ACL SETUSER reader on >secret ~* +@all -@dangerous');
+    await run(cluster.port, 'ACL SETUSER reader on >secret ~* +@all -@dangerous');
     for (const [args, reason] of [
       [['--map', '3=0,4=0'], 'two databases cannot both become database 0'],
       [['--map', '16=0'], 'there is no database 16'],
@@ -153,6 +151,8 @@ describe.runIf(hasRedis())('An export', () => {
       expect(await exporting(...args, join(directory, 'dump.rdb'))).toMatchObject(failure(reason));
     expect(readdirSync(directory)).toEqual([]);
     expect((await exporting(join(directory, 'absent', 'dump.rdb'))).stderr).toMatch(/^coterie: cannot write .*ENOENT/);
-    expect(await run(port, 'SYNC')).toEqual([expect.stringContaining('-ERR this server has no replication stream')]);
+    expect(await run(cluster.port, 'SYNC')).toEqual([
+      expect.stringContaining('-ERR this server has no replication stream'),
+    ]);
   });
 });

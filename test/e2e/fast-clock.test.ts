@@ -4,7 +4,7 @@ import { ConfiguredServer, configuredServer, joinLine } from '../cli/configured-
 import { run } from '../cli/server-process.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
-import { until } from '../support/until.ts';
+import { retried, until } from '../support/until.ts';
 
 const HOUR_SECONDS = 3_600;
 
@@ -23,13 +23,12 @@ const STEPPING = {
 };
 
 /** Repeats the commands until none fails. */
-async function replies({ port }: ConfiguredServer, ...lines: readonly string[]): Promise<readonly unknown[]> {
-  let last: readonly unknown[] = [];
-  await until(`${port} runs ${lines.join()}`, async () => {
-    last = await run(port, ...lines);
-    return !/UNAVAILABLE|INDETERMINATE|LOADING/.test(last.join());
+function replies({ port }: ConfiguredServer, ...lines: readonly string[]): Promise<readonly unknown[]> {
+  return retried(async () => {
+    const all = await run(port, ...lines);
+    expect(all.join()).not.toMatch(/UNAVAILABLE|INDETERMINATE|LOADING/);
+    return all;
   });
-  return last;
 }
 
 const inHours = (hours: number): number => Math.floor(Date.now() / 1_000) + hours * HOUR_SECONDS;

@@ -30,11 +30,7 @@ afterEach(() => void process.umask(umask));
 it('Other users cannot read the store, backups and archive of an embedded node, and its group can', SLOW, async () => {
   const root = temporaryDir();
   // As with mounted volumes, the directories exist.
-  const [data, backups, archive] = ['data', 'backups', 'archive'].map(name => join(root, name)) as [
-    string,
-    string,
-    string,
-  ];
+  const [data, backups, archive] = [join(root, 'data'), join(root, 'backups'), join(root, 'archive')];
   for (const path of [data, backups, archive]) mkdirSync(path);
   const settings = { name: 'n1', port: 0, 'data-dir': data, 'backup-dir': backups, 'archive-dir': archive };
   const node = await startNode(settings, { info() {}, warn() {}, error() {} });

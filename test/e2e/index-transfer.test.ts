@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
-import { beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { RdbFileOutput } from '../../src/protocol/rdb/file-output.ts';
 import { coterie, failure, startCoterie } from '../cli/coterie-process.ts';
 import { aofOf, emptyRdbOf, run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
@@ -55,12 +55,7 @@ const STACK_RDB = Buffer.concat([
 ]);
 
 const cluster = sharedCluster(1, PRESET);
-let port: number;
-
-beforeAll(() => {
-  port = cluster.port;
-});
-beforeEach(() => run(port, 'FLUSHALL'));
+beforeEach(() => run(cluster.port, 'FLUSHALL'));
 
 it('an index alone is an unsaved change, and comes back from dump.rdb', async () => {
   const [dir, other, [own]] = [temporaryDir(), temporaryDir(), await freePorts(1)];
@@ -75,34 +70,37 @@ it('an index alone is an unsaved change, and comes back from dump.rdb', async ()
 
 it('an import maps the database of an index, accepts an equal one, and replaces no other index or alias', async () => {
   const path = join(temporaryDir(), 'export.rdb');
-  await run(port, 'SELECT 1', ...BOOKS, 'SELECT 2', ...BOOKS, 'SELECT 3', ...BOOKS, 'SELECT 4', ...BOOKS);
+  await run(cluster.port, 'SELECT 1', ...BOOKS, 'SELECT 2', ...BOOKS, 'SELECT 3', ...BOOKS, 'SELECT 4', ...BOOKS);
   await cluster.cli('export', path, '--map', '1=0,2=2,3=3,4=4');
-  await run(port, 'SELECT 6', 'FT.CREATE bücher SCHEMA x TAG', 'SELECT 7', 'FT.CREATE shelf SCHEMA x TAG');
+  await run(cluster.port, 'SELECT 6', 'FT.CREATE bücher SCHEMA x TAG', 'SELECT 7', 'FT.CREATE shelf SCHEMA x TAG');
   expect(await cluster.cli('import', path, '--map', '0=5,2=2,3=6,4=7')).toMatchObject({
     status: 1,
     stderr:
       'coterie: not imported: search index "bücher" of database 3 (the name is in use, with another definition)\n' +
       'coterie: not imported: alias "shelf" of search index "bücher" of database 4 (Alias conflicts with an existing index name)\n',
   });
-  expect(await run(port, 'SELECT 5', SEARCH)).toEqual(['OK', FOUND]);
-  expect(await run(port, 'SELECT 6', 'DBSIZE', 'FT.TAGVALS bücher x')).toEqual(['OK', 1, []]);
+  expect(await run(cluster.port, 'SELECT 5', SEARCH)).toEqual(['OK', FOUND]);
+  expect(await run(cluster.port, 'SELECT 6', 'DBSIZE', 'FT.TAGVALS bücher x')).toEqual(['OK', 1, []]);
 });
 
 it('an import creates indexes and aliases when the keys have filled the memory', async () => {
   const path = join(temporaryDir(), 'export.rdb');
-  await run(port, ...BOOKS.slice(1));
+  await run(cluster.port, ...BOOKS.slice(1));
   await cluster.cli('export', path);
-  await run(port, 'FLUSHALL', BOOKS[0]!, 'SETRANGE filler 1100000 x');
-  expect(await run(port, 'CONFIG SET maxmemory 1mb', 'SET a b')).toEqual(['OK', expect.stringMatching(/^-OOM/)]);
+  await run(cluster.port, 'FLUSHALL', BOOKS[0]!, 'SETRANGE filler 1100000 x');
+  expect(await run(cluster.port, 'CONFIG SET maxmemory 1mb', 'SET a b')).toEqual([
+    'OK',
+    expect.stringMatching(/^-OOM/),
+  ]);
   const imported = await cluster.cli('import', path);
-  await run(port, 'CONFIG SET maxmemory 0');
+  await run(cluster.port, 'CONFIG SET maxmemory 0');
   expect(imported).toMatchObject({ status: 0, stderr: '' });
-  expect(await run(port, SEARCH)).toEqual([FOUND]);
+  expect(await run(cluster.port, SEARCH)).toEqual([FOUND]);
 });
 
 it.runIf(hasRedis())('Redis loads a file with indexes, and an export names those that Redis refuses', async () => {
   const dir = temporaryDir();
-  await run(port, ...BOOKS);
+  await run(cluster.port, ...BOOKS);
   await cluster.cli('export', join(dir, 'dump.rdb'));
   const redis = await startRedis(['--dir', dir]);
   expect(await run(redis.port, 'DEL b:1')).toEqual([1]);
@@ -142,7 +140,7 @@ it('a file of Redis brings its indexes, aliases and template hashes, at a start 
   });
   const server = await new ServerProcess(dir, own!).ready();
   await expect.poll(() => server.stdout.match(/not loaded: /g), { timeout: DEADLINE_MS }).toHaveLength(2);
-  for (const each of [port, own!])
+  for (const each of [cluster.port, own!])
     expect(await run(each, 'FT._LIST', SEARCH, 'HGET b:2 year')).toEqual([['books'], FOUND, '7']);
 });
 
@@ -167,7 +165,7 @@ it('an append-only file is loaded and imported with its indexes, and the others 
   );
   const server = await new ServerProcess(dir, own!, '--appendonly', 'yes').ready();
   expect(server.stdout.match(/not loaded: /g)).toHaveLength(REFUSALS.length);
-  for (const each of [port, own!]) expect(await run(each, 'FT._LIST', SEARCH)).toEqual([['bücher'], FOUND]);
+  for (const each of [cluster.port, own!]) expect(await run(each, 'FT._LIST', SEARCH)).toEqual([['bücher'], FOUND]);
 });
 
 it('a followed stream changes indexes, and continues after one that is refused', async () => {
@@ -187,8 +185,8 @@ it('a followed stream changes indexes, and continues after one that is refused',
   ).listen(0, '127.0.0.1');
   await once(master, 'listening');
   const url = `redis://127.0.0.1:${(master.address() as AddressInfo).port}`;
-  const follower = startCoterie(['import', '--follow', url, '-p', `${port}`]);
+  const follower = startCoterie(['import', '--follow', url, '-p', `${cluster.port}`]);
   onTestFinished(() => void master.close());
   for (const what of REFUSALS) await expect.poll(() => follower.stderr, { timeout: DEADLINE_MS }).toContain(what);
-  expect(await run(port, 'FT._LIST', SEARCH)).toEqual([['first', 'bücher'], FOUND]);
+  expect(await run(cluster.port, 'FT._LIST', SEARCH)).toEqual([['first', 'bücher'], FOUND]);
 });

@@ -1,9 +1,8 @@
 // @module-tag slow
 // @module-tag heavy
 
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
-import { expect, inject, it } from 'vitest';
+import { expect, it } from 'vitest';
+import { startCoterie } from '../cli/coterie-process.ts';
 import { until } from '../support/until.ts';
 import { ON_DISK, startCluster } from './test-cluster.ts';
 
@@ -30,7 +29,6 @@ it('A value of 100 MB survives a crash, and is restored from a backup', async ()
   await until('the node has loaded its data', async () => (await client.strlen('large')) === VALUE.length);
   const backup = await cluster.backUp('monday');
   await client.del('large');
-  const restore = ['restore', '-p', String(node.port), '--from', backup];
-  await promisify(execFile)(process.execPath, [inject('program'), ...restore]);
+  expect((await startCoterie(['restore', '-p', String(node.port), '--from', backup]).ended).status).toBe(0);
   expect((await client.getBuffer('large'))?.equals(VALUE)).toBe(true);
 });

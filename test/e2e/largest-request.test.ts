@@ -10,7 +10,6 @@ import { collectionPart, dividedDocument, jsonValue } from '../../src/tools/valu
 import { ValueRestorer } from '../../src/tools/value-restorer.ts';
 import { Meter } from '../../src/types/dataset/meter.ts';
 import { splitIntoChunks } from '../../src/types/json/text/chunks.ts';
-import { coterie } from '../cli/coterie-process.ts';
 import { ON_DISK, sharedCluster } from './test-cluster.ts';
 
 /** Leaves a node 64 MiB of working memory. */
@@ -34,7 +33,7 @@ describe('A cluster with little working memory', () => {
   async function restoreItself(): Promise<void> {
     const backup = String(await client.call('COTERIE', 'BACKUP', `b${++backups}`));
     await client.flushdb();
-    expect(await coterie(['restore', '--port', String(address.port), '--from', backup])).toMatchObject({ status: 0 });
+    expect(await cluster.cli('restore', '--from', backup)).toMatchObject({ status: 0 });
   }
 
   async function restorerIn(db: number): Promise<readonly [ValueRestorer, RestoreTarget]> {

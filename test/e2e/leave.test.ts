@@ -1,6 +1,5 @@
 // @module-tag heavy
 import { expect, it } from 'vitest';
-import { coterie } from '../cli/coterie-process.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { untilShards } from './shards-of.ts';
@@ -50,21 +49,20 @@ it(
   async () => {
     const flags = ['--preset', 'redis', '--shards', '5', '--maxmemory', '4mb'];
     const cluster = await startCluster(5, flags);
-    const [first, last] = [cluster.port, cluster.nodes[4]!.port];
     const client = cluster.client(0);
-    await untilShards(first, 5);
+    await untilShards(cluster.port, 5);
     // Each node holds three of the five shards, and has no room for a fourth.
     const keys = Array.from({ length: 2_900 }, (_, i) => `key:${i}`);
     await Promise.all(keys.map(key => client.set(key, 'x'.repeat(1_900))));
     await until('the check refuses the shrink', async () =>
       /no remaining node has 1\.\d MiB free for a replica of shard 0\/\d/.test(
-        (await coterie(['status', '-p', `${first}`, '--can-shrink-to', 'n1,n2,n3,n4'])).stderr,
+        (await cluster.cli('status', '--can-shrink-to', 'n1,n2,n3,n4')).stderr,
       ),
     );
 
-    const leave = coterie(['leave', '-p', `${last}`]);
+    const leave = cluster.nodes[4]!.cli('leave');
     await until('status shows the cause', async () =>
-      /no node has 1\.\d MiB free for a replica of shard \d/.test((await coterie(['status', '-p', `${first}`])).stdout),
+      /no node has 1\.\d MiB free for a replica of shard \d/.test((await cluster.cli('status')).stdout),
     );
     await cluster.add('n6', flags);
     expect(await leave).toMatchObject({ status: 0 });

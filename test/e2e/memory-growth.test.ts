@@ -38,7 +38,7 @@ class ProbedNode extends CoterieProcess {
   constructor(port: number, args: readonly string[], nodeFlags = '') {
     super([...args, '--bind', '127.0.0.1', '--port', String(port)], { NODE_OPTIONS: `${HEAP_PROBE} ${nodeFlags}` });
     this.port = port;
-    onTestFinished(async () => void (await this.end('SIGKILL')));
+    onTestFinished(() => this.kill());
   }
 
   async ready(db = 0): Promise<this> {
@@ -111,13 +111,8 @@ describe('Ten times the data needs no more heap', { ...SLOW, timeout: 1_800_000 
   it.each(isLong ? [0, 1, 2] : [2])('in database %i of a cluster', async db => {
     const first = await freePortRange(2);
     const ports = [first, first + 1];
-    const args = [
-      'start',
-      '--request-timeout',
-      '10s',
-      '--join',
-      ports.map(port => `127.0.0.1:${port + 10_000}`).join(),
-    ];
+    const seeds = ports.map(port => `127.0.0.1:${port + 10_000}`).join();
+    const args = ['start', '--request-timeout', '10s', '--join', seeds];
     const [node] = await Promise.all(
       ports.map(port => new ProbedNode(port, [...args, '--name', `n${port}`], SMALL_HEAP).ready(db)),
     );

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import type { Redis } from 'ioredis';
-import { beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { infoField, sendRaw } from '../support/clients.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
@@ -23,21 +23,17 @@ const closes = (): boolean => false;
 
 describe('a node with misbehaving clients', () => {
   const cluster = sharedCluster(1);
-  let port: number;
-
-  beforeAll(() => {
-    port = cluster.port;
-  });
-
   it('a protocol error gets Redis’s error text, and closes only that connection', async () => {
     const bystander = cluster.client(0);
     await bystander.set('bystander', 'alive');
-    expect(await exchange(port, '*3\r\n$3\r\nSET\r\n$abc\r\n', closes)).toBe(
+    expect(await exchange(cluster.port, '*3\r\n$3\r\nSET\r\n$abc\r\n', closes)).toBe(
       '-ERR Protocol error: invalid bulk length\r\n',
     );
-    expect(await exchange(port, '*1\r\n:5\r\n', closes)).toBe("-ERR Protocol error: expected '$', got ':'\r\n");
-    expect(await exchange(port, '*99999999999\r\n', closes)).toBe('-ERR Protocol error: invalid multibulk length\r\n');
-    expect(await exchange(port, 'POST / HTTP/1.1\r\nHost: x\r\n\r\n', closes)).toBe('');
+    expect(await exchange(cluster.port, '*1\r\n:5\r\n', closes)).toBe("-ERR Protocol error: expected '$', got ':'\r\n");
+    expect(await exchange(cluster.port, '*99999999999\r\n', closes)).toBe(
+      '-ERR Protocol error: invalid multibulk length\r\n',
+    );
+    expect(await exchange(cluster.port, 'POST / HTTP/1.1\r\nHost: x\r\n\r\n', closes)).toBe('');
     expect(await bystander.get('bystander')).toBe('alive');
   });
 
@@ -54,7 +50,7 @@ describe('a node with misbehaving clients', () => {
 
   it('a connection is closed after QUIT or an error even if the client keeps its side open, and what follows is not kept', async () => {
     for (const last of ['QUIT\r\n', '*1\r\n$abc\r\n']) {
-      const socket = sendRaw(port, last).resume();
+      const socket = sendRaw(cluster.port, last).resume();
       const closed = new Promise(resolve => socket.once('close', resolve));
       socket.write(Buffer.alloc(8 * 1024 * 1024, 'x'));
       await closed;
@@ -66,18 +62,18 @@ describe('a node with misbehaving clients', () => {
   });
 
   it('CLIENT KILL closes the connection of an idle client, and its own after the reply', async () => {
-    const idle = connect(port, '127.0.0.1');
+    const idle = connect(cluster.port, '127.0.0.1');
     await once(idle, 'connect');
     const closed = once(idle, 'close');
     const client = cluster.client(0);
     await until('it is listed', async () => String(await client.client('LIST')).includes(`:${idle.localPort} `));
     expect(await client.call('CLIENT', 'KILL', 'ADDR', `127.0.0.1:${idle.localPort}`)).toBe(1);
     await closed;
-    expect(await exchange(port, 'CLIENT KILL TYPE normal SKIPME no\r\nPING\r\n', closes)).toMatch(/^:\d+\r\n$/);
+    expect(await exchange(cluster.port, 'CLIENT KILL TYPE normal SKIPME no\r\nPING\r\n', closes)).toMatch(/^:\d+\r\n$/);
   });
 
   it('requests that came before a protocol error are still answered', async () => {
-    expect(await exchange(port, 'PING\r\n*1\r\n$-5\r\n', closes)).toBe(
+    expect(await exchange(cluster.port, 'PING\r\n*1\r\n$-5\r\n', closes)).toBe(
       '+PONG\r\n-ERR Protocol error: invalid bulk length\r\n',
     );
   });
@@ -85,7 +81,7 @@ describe('a node with misbehaving clients', () => {
   it('pipelined transactions before a protocol error get all their replies', async () => {
     const queued = 'MULTI\r\nINCR pipelined\r\n';
     const replies = await exchange(
-      port,
+      cluster.port,
       `SELECT 3\r\n${queued}EXEC\r\n${queued}EXEC\r\n${queued}*1\r\n$-5\r\n`,
       closes,
     );
@@ -95,13 +91,13 @@ describe('a node with misbehaving clients', () => {
   });
 
   it('a client that half-closes after a pipeline gets every reply', async () => {
-    expect(await text(sendRaw(port, 'SET half closed\r\n'.repeat(1000)).end())).toBe('+OK\r\n'.repeat(1000));
+    expect(await text(sendRaw(cluster.port, 'SET half closed\r\n'.repeat(1000)).end())).toBe('+OK\r\n'.repeat(1000));
   });
 
   it('garbage on either port closes that connection only', async () => {
     const bystander = cluster.client(0);
     const garbage = Buffer.from(Array.from({ length: 5000 }, (_, i) => (i * 7919) % 256));
-    await exchange(port, garbage, reply => reply.startsWith('-ERR'));
+    await exchange(cluster.port, garbage, reply => reply.startsWith('-ERR'));
     await exchange(cluster.nodes[0]!.busPort, garbage, closes);
     expect(await bystander.ping()).toBe('PONG');
   });
@@ -111,7 +107,7 @@ describe('a node with misbehaving clients', () => {
     const client = cluster.client(0);
     await client.set('megabyte', value);
     const before = await residentBytes(client);
-    sendRaw(port, 'GET megabyte\r\n'.repeat(2000));
+    sendRaw(cluster.port, 'GET megabyte\r\n'.repeat(2000));
     await until('the deaf client’s commands are held back', () => isHoldingBack(client));
     for (let i = 0; i < 200; i++) await client.get('megabyte');
     expect((await residentBytes(client)) - before).toBeLessThan(400 * 1024 * 1024);

@@ -1,7 +1,7 @@
 import type { Redis } from 'ioredis';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { isLong } from '../support/long.ts';
-import { until } from '../support/until.ts';
+import { retried, until } from '../support/until.ts';
 import { ON_DISK, SHORT_TIMEOUT, SMALL_NODE, sharedCluster, type TestCluster } from './test-cluster.ts';
 
 const PRODUCERS = 10;
@@ -23,7 +23,7 @@ class Worker {
   /** @returns undefined if the command's outcome is unknown. */
   async call(...command: readonly string[]): Promise<{ readonly reply: unknown } | undefined> {
     try {
-      this.#client ??= this.#connect();
+      this.#client ??= this.#cluster.nodes[++this.#node % 3]!.connect(3, { retryStrategy: () => null });
       return { reply: await this.#client.call(command[0]!, command.slice(1)) };
     } catch {
       await this.close();
@@ -32,19 +32,8 @@ class Worker {
   }
 
   /** Retries an idempotent command until it has run. */
-  async callUntilRun(...command: readonly string[]): Promise<unknown> {
-    let done: { readonly reply: unknown } | undefined;
-    const isDone = async (): Promise<boolean> => {
-      done = await this.call(...command);
-      return done !== undefined;
-    };
-    await until('a node runs it', isDone);
-    return done!.reply;
-  }
-
-  #connect(): Redis {
-    this.#node = (this.#node + 1) % 3;
-    return this.#cluster.nodes[this.#node]!.connect(3, { retryStrategy: () => null });
+  callUntilRun(...command: readonly string[]): Promise<unknown> {
+    return retried(async () => ((await this.call(...command)) ?? expect.fail('no node runs it')).reply);
   }
 
   async close(): Promise<void> {

@@ -1,7 +1,6 @@
 // @module-tag slow
 
 import { expect, it } from 'vitest';
-import { coterie } from '../cli/coterie-process.ts';
 import { until } from '../support/until.ts';
 import { ON_DISK, startCluster } from './test-cluster.ts';
 
@@ -10,10 +9,9 @@ it('after a power cut that one of three nodes does not survive, the others serve
   await Promise.all(cluster.nodes.map(node => node.end('SIGKILL')));
 
   const survivors = cluster.nodes.slice(0, 2);
-  const status = async (port: number, flag: string) => (await coterie(['status', '-p', String(port), flag])).status;
   for (const node of survivors) node.start();
-  for (const { name, port } of survivors) {
-    await until(`${name} serves clients`, async () => (await status(port, '--serving')) === 0);
-    expect(await status(port, '--ready')).toBe(1);
+  for (const node of survivors) {
+    await until(`${node.name} serves clients`, async () => (await node.cli('status', '--serving')).status === 0);
+    expect(await node.cli('status', '--ready')).toMatchObject({ status: 1 });
   }
 });

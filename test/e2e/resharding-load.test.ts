@@ -2,7 +2,6 @@
 /** @module-tag slow */
 import { expect, it } from 'vitest';
 import { hashTagOf, SLOT_COUNT } from '../../src/protocol/redis/slots.ts';
-import { coterie } from '../cli/coterie-process.ts';
 import { isLong } from '../support/long.ts';
 import { ON_DISK, PRESET, startCluster, type TestCluster } from './test-cluster.ts';
 
@@ -11,10 +10,10 @@ const KEYS = Number(process.env['KEYS'] ?? 20_000);
 const KEY_MB = Number(process.env['KEY_MB'] ?? 20);
 
 /** Reshards from one shard to two, repeats the request meanwhile, and prints how long the requests took. */
-async function reshardDuring({ nodes }: TestCluster, request: (n: number) => Promise<void>): Promise<void> {
+async function reshardDuring(cluster: TestCluster, request: (n: number) => Promise<void>): Promise<void> {
   const beganMs = performance.now();
   let isDone = false;
-  const resharding = coterie(['reshard', '-p', String(nodes[0]!.port), '--db', '0', '--shards', '2']).finally(() => {
+  const resharding = cluster.cli('reshard', '--db', '0', '--shards', '2').finally(() => {
     isDone = true;
   });
   const times: number[] = [];

@@ -64,15 +64,11 @@ class Writer {
     const nodes = running();
     const node = nodes[this.#turn++ % nodes.length]!;
     try {
-      await this.#client(node).set(key, value);
+      await this.#clients.getOrInsertComputed(node, () => node.connect(DB)).set(key, value);
       return undefined;
     } catch (error) {
       return `${node.name}: ${(error as Error).message}`;
     }
-  }
-
-  #client(node: TestNode): Redis {
-    return this.#clients.getOrInsertComputed(node, () => node.connect(DB));
   }
 }
 

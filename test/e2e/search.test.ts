@@ -1,8 +1,8 @@
 // @module-tag slow
 import { once } from 'node:events';
-import { createConnection } from 'node:net';
 import { text as readAll } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
+import { sendRaw } from '../support/clients.ts';
 import { until } from '../support/until.ts';
 import { SMALL_NODE, sharedCluster, type TestNode } from './test-cluster.ts';
 
@@ -56,8 +56,7 @@ it('a search that would take minutes lets writes pass, and ends with its client'
   expect(await count('slow')).toBe(1);
   for (let i = 2; i <= 10; i++) await call(`HSET slow:${i} text new`);
   // This transaction has to wait for the search. Its client sends a further command, and leaves.
-  const leaving = createConnection(cluster.port, '127.0.0.1');
-  leaving.write('SELECT 3\r\nMULTI\r\nDEL slow:2\r\nFT.SEARCH slow new\r\nEXEC\r\n');
+  const leaving = sendRaw(cluster.port, 'SELECT 3\r\nMULTI\r\nDEL slow:2\r\nFT.SEARCH slow new\r\nEXEC\r\n');
   await once(leaving, 'readable');
   expect(await readAll(leaving.end('PING\r\n'))).toContain('-UNAVAILABLE');
   searcher.client.disconnect();

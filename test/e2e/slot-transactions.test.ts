@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import type { Redis } from 'ioredis';
 import { describe, expect, it } from 'vitest';
+import { sendRaw } from '../support/clients.ts';
 import { isLong, SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { sharedCluster, untilConverged } from './test-cluster.ts';
@@ -117,8 +118,7 @@ describe.each(isLong ? [0, 1, 2] : [1, 2])('in database %i', SLOW, db => {
 
   it('the transactions of a client that leaves run whole or not at all', async () => {
     const pair = 'MULTI\r\nINCR {gone}a\r\nAPPEND {gone}b x\r\nEXEC\r\n';
-    const socket = connect(cluster.nodes[1]!.port, '127.0.0.1');
-    socket.write(`SELECT ${db}\r\n${pair.repeat(500)}`);
+    const socket = sendRaw(cluster.nodes[1]!.port, `SELECT ${db}\r\n${pair.repeat(500)}`);
     await once(socket, 'data');
     socket.destroy();
     const client = cluster.client(0, db);

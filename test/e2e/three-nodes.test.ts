@@ -9,7 +9,8 @@ import { sharedCluster } from './test-cluster.ts';
 
 describe('three nodes on one machine', () => {
   const cluster = sharedCluster(3);
-
+  const cli = (index: number, ...args: string[]): string =>
+    execFileSync(REDIS_CLI, ['-p', String(cluster.nodes[index]!.port), ...args], { encoding: 'utf8' }).trim();
   it.each([0, 1])('a key set at one node is read at every other, in keyspace %i', async db => {
     expect(await cluster.client(0, db).set('k', `v${db}`)).toBe('OK');
     for (const index of [0, 1, 2]) expect(await cluster.client(index, db).get('k')).toBe(`v${db}`);
@@ -141,12 +142,10 @@ describe('three nodes on one machine', () => {
     await subscriber.client('SETNAME', 'far-away');
     await subscriber.subscribe('seen');
     await subscriber.psubscribe('seen*');
-    const cli = (...args: string[]): string =>
-      execFileSync(REDIS_CLI, ['-p', String(cluster.nodes[2]!.port), ...args], { encoding: 'utf8' }).trim();
-    expect(cli('PUBSUB', 'NUMSUB', 'seen')).toBe('seen\n1');
-    expect(cli('PUBSUB', 'CHANNELS', 'see?')).toBe('seen');
-    expect(cli('PUBSUB', 'NUMPAT')).toBe('1');
-    expect(cli('CLIENT', 'LIST', 'TYPE', 'pubsub')).toContain(' name=far-away ');
+    expect(cli(2, 'PUBSUB', 'NUMSUB', 'seen')).toBe('seen\n1');
+    expect(cli(2, 'PUBSUB', 'CHANNELS', 'see?')).toBe('seen');
+    expect(cli(2, 'PUBSUB', 'NUMPAT')).toBe('1');
+    expect(cli(2, 'CLIENT', 'LIST', 'TYPE', 'pubsub')).toContain(' name=far-away ');
   });
 
   it('ioredis.Cluster finds every node and works', async () => {
@@ -163,8 +162,6 @@ describe('three nodes on one machine', () => {
   });
 
   it.runIf(hasRedisCli())('redis-cli works, with -c and with -n', () => {
-    const cli = (index: number, ...args: string[]): string =>
-      execFileSync(REDIS_CLI, ['-p', String(cluster.nodes[index]!.port), ...args], { encoding: 'utf8' }).trim();
     expect(cli(0, '-c', 'SET', 'cli', 'one')).toBe('OK');
     expect(cli(1, '-c', 'GET', 'cli')).toBe('one');
     expect(cli(0, '-n', '1', 'SET', 'cli', 'two')).toBe('OK');

@@ -2,7 +2,6 @@ import { rmSync } from 'node:fs';
 import type { Redis } from 'ioredis';
 import { expect, inject } from 'vitest';
 import { NEWEST_VERSION, OLDEST_PROPOSED_VERSION } from '../../src/protocol/redis/log-version.ts';
-import { coterie } from '../cli/coterie-process.ts';
 import { ON_DISK, TestCluster, type TestNode, WITH_HTTP } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { extractRelease } from './old-program.ts';
@@ -84,7 +83,7 @@ export class UpgradingCluster {
 
   /** Lets a node hand its data over and leave, and then join with an empty directory. */
   async rejoin(node: TestNode, program: 'old' | 'new'): Promise<void> {
-    expect(await coterie(['leave', '-p', String(node.port)])).toMatchObject({ status: 0 });
+    expect(await node.cli('leave')).toMatchObject({ status: 0 });
     await node.end('SIGTERM');
     rmSync(node.dir, { recursive: true });
     await this.#startAgain(node, program);
@@ -137,10 +136,13 @@ export class UpgradingCluster {
 
   async #untilSettled(): Promise<void> {
     await this.cluster.untilWhole();
-    for (const { name, port } of this.cluster.nodes) {
-      const isReady = async () => (await coterie(['status', '-p', String(port), '--ready'])).status === 0;
-      await until(`${name} is ready`, isReady, 180_000, 250);
-    }
+    for (const node of this.cluster.nodes)
+      await until(
+        `${node.name} is ready`,
+        async () => (await node.cli('status', '--ready')).status === 0,
+        180_000,
+        250,
+      );
     await this.group();
   }
 }

@@ -4,10 +4,10 @@ import { expect, it } from 'vitest';
 import { hashTagOf } from '../../../src/protocol/redis/slots.ts';
 import { ON_DISK, PRESET, startCluster, type TestCluster } from '../../e2e/test-cluster.ts';
 import { until } from '../../support/until.ts';
-import { coterie, failure } from '../coterie-process.ts';
+import { failure } from '../coterie-process.ts';
 
-const reshard = ({ nodes }: TestCluster, shards: number, ...more: readonly string[]) =>
-  coterie(['reshard', '-p', String(nodes[0]!.port), '--db', '0', '--shards', String(shards), ...more]);
+const reshard = (cluster: TestCluster, shards: number, ...more: readonly string[]) =>
+  cluster.cli('reshard', '--db', '0', '--shards', String(shards), ...more);
 
 it('names what sharding would refuse at any node, and when forced shows clients no error', async () => {
   const cluster = await startCluster(3, [PRESET, ON_DISK]);
@@ -45,8 +45,7 @@ it('ends although its node is killed, and the keys survive a crash of all nodes'
   );
   await cluster.nodes[0]!.end('SIGKILL');
   expect(await resharding).toMatchObject({ status: 0 });
-  for (const node of cluster.nodes.slice(1)) await node.end('SIGKILL');
-  await cluster.start();
+  await cluster.restart('SIGKILL');
   expect(await cluster.client(0).mget(keys)).toEqual(keys);
   expect(await cluster.client(0).dbsize()).toBe(keys.length);
 });

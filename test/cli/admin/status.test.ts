@@ -1,12 +1,7 @@
-import { createServer, type Server, type Socket } from 'node:net';
-import { afterEach, describe, expect, it } from 'vitest';
+import { createServer, type Socket } from 'node:net';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { coterie, failure } from '../coterie-process.ts';
-import { FakeCluster, fields } from '../fake-cluster.ts';
-
-const servers: Server[] = [];
-afterEach(() => {
-  for (const server of servers.splice(0)) server.close();
-});
+import { array, FakeCluster, fields } from '../fake-cluster.ts';
 
 /** Starts a server that replies to every chunk with the result of `answer`. @returns its port. */
 function serve(answer: (request: string, socket: Socket) => void): Promise<string> {
@@ -14,15 +9,13 @@ function serve(answer: (request: string, socket: Socket) => void): Promise<strin
     socket.on('error', () => {});
     socket.on('data', chunk => answer(String(chunk), socket));
   });
-  servers.push(server);
+  onTestFinished(() => void server.close());
   return new Promise(resolve => {
     server.listen(0, '127.0.0.1', () => resolve(String((server.address() as { port: number }).port)));
   });
 }
 
 const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`;
-const array = (items: readonly string[]) => `*${items.length}\r\n${items.join('')}`;
-
 const NODES = array([
   array(['name', 'n1', 'status', 'alive', 'slots', '16384', 'version', '0.3.0'].map(bulk)),
   array(['name', 'n3', 'status', 'left'].map(bulk)),

@@ -32,16 +32,8 @@ describe('coterie server with a redis.conf', () => {
     writeFileSync(join(dir, 'conf.d/2.conf'), 'hz 30\nuser ann on ">open sesame" ~ann:* +get\n');
     const lines = [`dir "${dir}"`, 'port 1', 'unixsocket redis.sock', 'unixsocketperm 660', 'include conf.d/*.conf'];
     writeFileSync(join(dir, 'redis.conf'), `\uFEFF${lines.join('\r\n')}\r\n`);
-    server = new CoterieProcess([
-      'server',
-      join(dir, 'redis.conf'),
-      '--port',
-      `${port}`,
-      '--maxmemory-policy',
-      'allkeys-lru',
-      '--maxmemory-clients',
-      '1gb',
-    ]);
+    const flags = ['--port', `${port}`, '--maxmemory-policy', 'allkeys-lru', '--maxmemory-clients', '1gb'];
+    server = new CoterieProcess(['server', join(dir, 'redis.conf'), ...flags]);
     await server.printed(/Ready to accept connections/);
   });
   afterAll(async () => {

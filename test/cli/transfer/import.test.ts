@@ -1,24 +1,19 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { Crc64 } from '../../../src/protocol/rdb/crc64.ts';
 import { RdbOutput } from '../../../src/protocol/rdb/rdb-output.ts';
 import { ENCODING, ListOutput } from '../../../src/protocol/rdb/value-output.ts';
 import { SLOW } from '../../support/long.ts';
-import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { coterie, failure } from '../coterie-process.ts';
 import { FakeCluster, fields } from '../fake-cluster.ts';
+import { temporaryDir } from '../server-process.ts';
 
 const HEADER = 'REDIS0012';
 const END = 255;
 
-let directory: string;
 let cluster: FakeCluster;
-beforeAll(() => {
-  directory = temporaryDirectory();
-});
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
 beforeEach(async () => {
   cluster = await FakeCluster.start();
   cluster.keyspaces.push(fields({ db: '3', name: 'strong', policy: 'strong' }));
@@ -54,7 +49,7 @@ function importing(...args: readonly string[]): ReturnType<typeof coterie> {
 }
 
 function importingBytes(bytes: Buffer, ...args: readonly string[]): ReturnType<typeof importing> {
-  const path = join(directory, 'dump.rdb');
+  const path = join(temporaryDir(), 'dump.rdb');
   writeFileSync(path, bytes);
   return importing(path, ...args);
 }
@@ -239,7 +234,7 @@ describe('An append-only file', () => {
     ['copy.rdb', undefined, 1, BASE],
     ['appendonly.aof.1.base.rdb', '', 0, BASE],
   ])('in parts: %s with the increment %j exits with %i', async (name, increment, expected, bytes) => {
-    const parts = mkdtempSync(join(directory, 'parts-'));
+    const parts = temporaryDir();
     writeFileSync(join(parts, name), bytes);
     if (increment !== undefined) writeFileSync(join(parts, 'appendonly.aof.1.incr.aof'), increment);
     const { status, stderr } = await importing(join(parts, name));
@@ -248,7 +243,7 @@ describe('An append-only file', () => {
   });
 
   it('that Redis 7 has taken over from an earlier version is not imported without its increments', async () => {
-    const path = join(mkdtempSync(join(directory, 'parts-')), 'appendonly.aof');
+    const path = join(temporaryDir(), 'appendonly.aof');
     writeFileSync(path, SNAPSHOT);
     writeFileSync(`${path}.1.incr.aof`, COMMAND);
     writeFileSync(

@@ -6,7 +6,7 @@ import { fieldOf, type Reply, type Request } from '../../../src/tools/redis-clie
 import { coterie } from '../../cli/coterie-process.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
 import { freePorts } from '../../support/free-ports.ts';
-import { until } from '../../support/until.ts';
+import { retried, until } from '../../support/until.ts';
 import { type Contents, Ledger } from './ledger.ts';
 import { Machine, type Program } from './machine.ts';
 
@@ -94,14 +94,12 @@ export class Site {
   }
 
   /** Repeats the requests until none fails. */
-  async untilAllSucceed(machine: Machine, requests: readonly Request[]): Promise<readonly Reply[]> {
-    let replies: readonly Reply[] = [];
-    await until(`${machine.name} runs all requests`, async () => {
-      replies = await machine.send(this.password, requests);
+  untilAllSucceed(machine: Machine, requests: readonly Request[]): Promise<readonly Reply[]> {
+    return retried(async () => {
+      const replies = await machine.send(this.password, requests);
       for (const reply of replies) if (reply instanceof Error) throw reply;
-      return true;
+      return replies;
     });
-    return replies;
   }
 
   cli(machine: Machine, command: string, ...flags: readonly string[]): ReturnType<typeof coterie> {
