@@ -90,10 +90,10 @@ describe('A read by an owner that has not adopted the cutover', () => {
     network.adopt(pass, [...stays, 'n4']);
     expect(network.node(stays[0]).cluster.mayEnd(new Set(stays))).toBe(true);
     network.adopt(done, [stays[1], 'n4']);
-    network.drop(between(stays[1], stays[0]));
+    network.lost = between(stays[1], stays[0]);
     const written = network.set(stays[1], key, 'v');
     network.settle();
-    network.drop(between(stays[1], leaves));
+    network.lost = between(stays[1], leaves);
     const found = network.get(leaves, key);
     network.settle();
     const early = [...found];

@@ -48,14 +48,14 @@ describe('A node that is to own slots', () => {
     network.adopt(merge);
     const { key, slot, stays, leaves } = movingKey(network);
     network.hold(about('n4'));
-    network.drop(between(stays[0], stays[1], 'replicate'));
+    network.lost = between(stays[0], stays[1], 'replicate');
     network.set(stays[0], key, 'v');
     network.settle();
-    network.drop(message => about('n4')(message) && !about(stays[1])(message));
+    network.lost = message => about('n4')(message) && !about(stays[1])(message);
     network.release();
     network.advance(5_000);
     expect(network.keyspace('n4', DB).pendingSlots.isPending(slot)).toBe(true);
-    network.drop(message => about('n4')(message) && about(stays[0])(message));
+    network.lost = message => about('n4')(message) && about(stays[0])(message);
     network.advance(5_000);
     expect(network.valueAt(leaves, key)).toBe('v');
     expect(network.valueAt('n4', key)).toBe('v');
@@ -68,7 +68,7 @@ describe('A node that is to own slots', () => {
       const network = new TestNetwork({ nodes: 4, antiEntropy: { intervalMs: 600_000 } });
       const [a, b, lost] = network.replicasOf('key') as [string, string, string];
       const [heir] = network.othersThan('key') as [string];
-      network.drop(between(a, b, 'replicate'));
+      network.lost = between(a, b, 'replicate');
       const outcomes = network.set(a, 'key', 'v');
       network.settle();
       expect(outcomes).toEqual([WRITTEN]);
@@ -130,7 +130,7 @@ describe('A node that is to own slots', () => {
   it('merges from the other owners when one does not respond', SLOW, () => {
     for (const silent of ['n1', 'n2', 'n3']) {
       const { network, merge } = joining();
-      network.drop(message => message.from === silent && message.to === 'n4');
+      network.lost = message => message.from === silent && message.to === 'n4';
       network.adopt(merge);
       network.advance(1_000);
       for (const name of ['n1', 'n2', 'n3']) expect(network.sent.some(between('n4', name, 'syncOpen'))).toBe(true);
@@ -197,7 +197,7 @@ describe('A node that is to own slots', () => {
     // The slow owner is the one that is queried first.
     const slow = () => network.sent.find(({ from, type }) => from === 'n4' && type === 'syncOpen')?.to;
     const isSlow = (message: Envelope) => isAnswer(message) && message.from === slow();
-    network.drop(isSlow);
+    network.lost = isSlow;
     network.hold(isAnswer);
     network.sent.length = 0;
     network.adopt(merge);
@@ -234,7 +234,7 @@ describe('A node that is to own slots', () => {
     network.adopt(merge);
     network.advance(5_000);
     const { key, slot, stays, leaves } = movingKey(network);
-    network.drop(between(stays[0], stays[1], 'replicate'));
+    network.lost = between(stays[0], stays[1], 'replicate');
     const outcomes = network.set(stays[0], key, 'v');
     network.settle();
     expect(outcomes).toEqual([WRITTEN]);
@@ -255,7 +255,7 @@ describe('A node that is to own slots', () => {
     network.advance(5_000);
     expect(network.node(leaves).cluster.progress().left).toBe(0);
     network.adopt(advanced(back), staying);
-    network.drop(about(stays[0]));
+    network.lost = about(stays[0]);
     const found = network.get(leaves, key);
     network.advance(120);
     expect(only(found)).toEqual(read('v'));
@@ -263,7 +263,7 @@ describe('A node that is to own slots', () => {
 
   it('rebuilds slots that it comes to own without having merged them', () => {
     const { network, merge, pass } = joining();
-    network.drop(ofType('syncOpen'));
+    network.lost = ofType('syncOpen');
     network.adopt(merge);
     const { slot, stays, key } = movingKey(network);
     network.set(stays[0], key, 'v');
@@ -271,7 +271,7 @@ describe('A node that is to own slots', () => {
     network.adopt(pass);
     const keyspace = network.keyspace('n4', DB);
     expect([keyspace.placement.ownsSlot(slot), keyspace.rebuild.isPending(slot)]).toEqual([true, true]);
-    network.drop(() => false);
+    network.lost = () => false;
     network.advance(5_000);
     expect(keyspace.rebuild.slotsLeft).toBe(0);
   });

@@ -18,7 +18,6 @@ import { LUA_MODULE } from '../../src/io/package/lua-module.ts';
 import { assert } from '../../src/lib/assert.ts';
 import type { Log, LogFields } from '../../src/lib/ports/log.ts';
 import { UNLIMITED_SPACE } from '../../src/lib/ports/space-account.ts';
-import { randomBelow } from '../../src/lib/random.ts';
 import type { ReplicaCount } from '../../src/lib/replica-count.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { WorkingMemory } from '../../src/lib/working-memory.ts';
@@ -31,11 +30,12 @@ import { bytesOf } from '../../src/storage/operations/detached-value.ts';
 import type { Mutation } from '../../src/storage/operations/mutation.ts';
 import type { Outcome } from '../../src/storage/operations/outcome.ts';
 import { NEVER, type StoredRecord } from '../../src/storage/records/record.ts';
+import { type Delivery, ManualNetwork, type Message } from '../support/manual-network.ts';
 import { nodeOptions } from '../support/node-options.ts';
 
-/** R=1 and W=1 of three replicas. */
 const RINGS = new RingCache();
 
+/** R=1 and W=1 of three replicas. */
 export const EVENTUAL: KeyspacePolicy = {
   db: 0,
   name: 'eventual',
@@ -77,13 +77,9 @@ export const COLLECTOR = { intervalMs: 10_000 };
 const TICK_MS = 20;
 
 /** A message between two nodes. */
-export interface Envelope {
-  readonly from: string;
-  readonly to: string;
+export interface Envelope extends Message {
   readonly type: keyof typeof MessageType;
   readonly bytes: Buffer;
-  /** Whether it arrives after everything that was sent before it on the same link. */
-  readonly isOrdered?: boolean;
 }
 
 type Predicate = (message: Envelope) => boolean;
@@ -140,10 +136,10 @@ export interface NetworkOptions {
 }
 
 /**
- * Several nodes on one virtual clock, and the queue of messages between them, which a test delivers, drops, holds back,
- * duplicates and shuffles. Nothing happens by itself: `barrier` delivers messages, `advance` lets time pass.
+ * The leaderless engines of several nodes on one virtual clock, without gossip, bootstrap or clients: the test decides who
+ * is alive and which epoch each has. `settle` delivers messages, `advance` lets time pass.
  */
-export class TestNetwork {
+export class TestNetwork extends ManualNetwork<Envelope> {
   readonly nodes = new Map<string, TestNode>();
   nowMs = 0;
   /** Every message that was sent, in order, for counting. */
@@ -153,16 +149,12 @@ export class TestNetwork {
   /** The messages of other epochs that nodes have reported. */
   readonly epochsSeen: { readonly node: string; readonly from: string; readonly epoch: number }[] = [];
   readonly #options: NetworkOptions;
-  #queue: Envelope[] = [];
-  #held: Envelope[] = [];
-  #drop: Predicate = () => false;
-  #hold: Predicate = () => false;
   #starts = 0;
-  #refusing: Predicate = () => false;
   /** Callbacks deferred to the end of the `inOneTurn` iteration. Outside of it, every call is its own iteration. */
   #turn: (() => void)[] | undefined;
 
   constructor(options: NetworkOptions) {
+    super();
     this.#options = options;
     for (let i = 1; i <= options.nodes; i++) this.#add(`n${i}`);
     for (const a of this.nodes.keys()) for (const b of this.nodes.keys()) if (a !== b) this.#link(a, b);
@@ -194,65 +186,8 @@ export class TestNetwork {
     return [...this.nodes.keys()].filter(name => !replicas.includes(name));
   }
 
-  /** Loses matching messages from now on. Replaces the filter of the last call. */
-  drop(predicate: Predicate): void {
-    this.#drop = predicate;
-  }
-
-  /** Holds matching messages back until `release`. */
-  hold(predicate: Predicate): void {
-    this.#hold = predicate;
-  }
-
-  /** Makes links refuse matching messages, which their senders notice. */
-  refuse(predicate: Predicate): void {
-    this.#refusing = predicate;
-  }
-
-  /** Delivers the messages that were held back, and holds back none from now on. */
-  release(): void {
-    this.#hold = () => false;
-    this.#queue.push(...this.#held.splice(0));
-    this.settle();
-  }
-
-  /** Delivers the messages that were held back so far. Later ones are still held back. */
-  releaseSome(): void {
-    for (const message of this.#held.splice(0)) this.#deliver(message);
-    this.settle();
-  }
-
-  /** Delivers a message once more that was sent before. */
-  deliverAgain(message: Envelope): void {
-    this.#deliver(message);
-    this.settle();
-  }
-
-  /** Delivers messages until none is left, each `copies` times, shuffled by `seed` if it is given. */
-  settle({ copies = 1, seed }: { copies?: number; seed?: number } = {}): void {
-    const random = seed === undefined ? undefined : new SeededRandom(seed);
-    for (let left = 200_000; this.#queue.length > 0; left--) {
-      assert(left > 0, 'The nodes do not come to rest');
-      const message = this.#take(random === undefined ? 0 : randomBelow(random, this.#queue.length));
-      if (this.#drop(message)) continue;
-      if (this.#hold(message) || this.#waitsForHeld(message)) this.#held.push(message);
-      else for (let i = 0; i < copies; i++) this.#deliver(message);
-    }
-  }
-
-  /** Takes the message at this index, or the first one that has to arrive before it. */
-  #take(at: number): Envelope {
-    const wanted = this.#queue[at]!;
-    const first = wanted.isOrdered === true ? this.#queue.findIndex(each => isOnLinkOf(each, wanted)) : at;
-    return this.#queue.splice(first, 1)[0]!;
-  }
-
-  #waitsForHeld(message: Envelope): boolean {
-    return message.isOrdered === true && this.#held.some(each => isOnLinkOf(each, message));
-  }
-
   /** Lets time pass in ticks, and delivers messages meanwhile. */
-  advance(ms: number, delivery: { copies?: number; seed?: number } = {}): void {
+  advance(ms: number, delivery: Delivery = {}): void {
     this.settle(delivery);
     for (let passed = 0; passed < ms; passed += TICK_MS) {
       this.nowMs += TICK_MS;
@@ -403,7 +338,7 @@ export class TestNetwork {
     store.putValue(slotOf(bytes), store.hashOf(bytes), bytes, copy, stamp, context.self, expiryAtMs);
   }
 
-  #deliver({ from, to, bytes }: Envelope): void {
+  protected deliver({ from, to, bytes }: Envelope): void {
     const { cluster, isUp } = this.node(to);
     const peer = cluster.peerOf(from);
     if (isUp && peer !== undefined) cluster.receive(peer, bytes);
@@ -416,8 +351,7 @@ export class TestNetwork {
   }
 
   #unlink(from: string, to: string): void {
-    this.#queue = this.#queue.filter(message => message.from !== from || message.to !== to);
-    this.#held = this.#held.filter(message => message.from !== from || message.to !== to);
+    this.discard(from, to);
     this.node(from).cluster.linkDown(to);
   }
 
@@ -425,9 +359,8 @@ export class TestNetwork {
     const bytes = Buffer.concat(body === undefined ? [head] : [head, body]);
     const type = TYPES.get(bytes[0]!)!;
     const message = { from, to, type, bytes, isOrdered };
-    if (this.#refusing(message)) return false;
+    if (!this.post(message)) return false;
     this.sent.push(message);
-    this.#queue.push(message);
     return true;
   }
 
@@ -569,8 +502,4 @@ function tell(outcome: Outcome, wantsValue: boolean): CopiedOutcome {
   const { applied, before } = outcome;
   const kept = before !== undefined && wantsValue ? Buffer.from(bytesOf(before)).toString() : undefined;
   return { status: 'written', applied, before: kept };
-}
-
-function isOnLinkOf(a: Envelope, b: Envelope): boolean {
-  return a.from === b.from && a.to === b.to;
 }

@@ -33,7 +33,7 @@ function onDisk(nodes = 3, sloppy = false) {
 describe('A write that has to be on disk', () => {
   it('is acknowledged by each replica, including the coordinator, when its disk has flushed', () => {
     const { network, follow } = onDisk();
-    network.drop(about('n3'));
+    network.lost = about('n3');
     const outcomes = network.set('n1', 'k', 'v');
     network.settle();
     expect(network.sent.filter(ofType('replicated'))).toEqual([]);
@@ -69,7 +69,7 @@ describe('A write that has to be on disk', () => {
     const { network, follow } = onDisk();
     network.node('n3').wallOffsetMs = 60_000;
     network.plant('n3', 'k', 'newer');
-    network.drop(about('n2'));
+    network.lost = about('n2');
     const outcomes = network.set('n1', 'k', 'mine');
     const { disk } = network.node('n1');
     const flush = disk.flush.bind(disk);
@@ -93,7 +93,7 @@ describe('A write that has to be on disk', () => {
     follow('n2');
     network.advance(5_400);
     expect(outcomes).toEqual([[], []]);
-    network.drop(() => true);
+    network.lost = () => true;
     network.advance(100);
     const late = { status: 'unavailable', reason: '1 of 2 replicas acknowledged in 500 ms' };
     expect(outcomes.map(only)).toEqual([late, late]);
@@ -102,7 +102,7 @@ describe('A write that has to be on disk', () => {
   it("is refused with the disk's error, or has an unknown outcome if the disk fails while it waits", () => {
     const { network } = onDisk();
     const { disk } = network.node('n1');
-    network.drop(() => true);
+    network.lost = () => true;
     const waiting = network.set('n1', 'k', 'v');
     const alone = onDisk(1).network;
     alone.plant('n1', 'k', 'v');

@@ -11,7 +11,7 @@ export class RegionNodes extends Nodes {
   /** Sees every message that is not lost. */
   observe: (envelope: Envelope) => void = () => {};
   readonly #options: Partial<NodeOptions>;
-  readonly #inFlight: { readonly atMs: number; readonly envelope: Envelope }[] = [];
+  readonly #betweenRegions: { readonly atMs: number; readonly envelope: Envelope }[] = [];
 
   /** Starts the named nodes, without letting time pass. */
   constructor(names: string, options: Partial<NodeOptions> = {}) {
@@ -23,7 +23,7 @@ export class RegionNodes extends Nodes {
       if (this.broken.has(`${from}>${to}`)) return true;
       this.observe(envelope);
       if (this.roundTripMs === 0 || from[0] === to[0]) return false;
-      this.#inFlight.push({ atMs: this.nowMs + this.roundTripMs / 2, envelope });
+      this.#betweenRegions.push({ atMs: this.nowMs + this.roundTripMs / 2, envelope });
       return true;
     };
     for (const name of first) this.start(name);
@@ -60,9 +60,9 @@ export class RegionNodes extends Nodes {
   override advance(ms: number): void {
     for (let passed = 0; passed < ms; passed += 20) {
       super.advance(20);
-      while (this.#inFlight.length > 0 && this.#inFlight[0]!.atMs <= this.nowMs) {
-        const { from, to, bytes } = this.#inFlight.shift()!.envelope;
-        if (!this.broken.has(`${from}>${to}`)) this.nodes.get(to)?.receive(from, bytes);
+      while (this.#betweenRegions.length > 0 && this.#betweenRegions[0]!.atMs <= this.nowMs) {
+        const { envelope } = this.#betweenRegions.shift()!;
+        if (!this.broken.has(`${envelope.from}>${envelope.to}`)) this.deliver(envelope);
       }
       this.settle();
     }

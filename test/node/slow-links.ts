@@ -76,10 +76,10 @@ export class SlowLinks extends LinkedNodes {
   #carry(lane: Lane, budget: number): void {
     lane.carried += budget;
     while (lane.waiting.length > 0 && lane.waiting[0]!.bytes.length <= lane.carried) {
-      const { from, to, bytes } = lane.waiting.shift()!;
-      lane.carried -= bytes.length;
-      lane.bytes -= bytes.length;
-      this.nodes.get(to)?.receive(from, bytes);
+      const envelope = lane.waiting.shift()!;
+      lane.carried -= envelope.bytes.length;
+      lane.bytes -= envelope.bytes.length;
+      this.deliver(envelope);
     }
     if (lane.waiting.length === 0) lane.carried = 0;
   }

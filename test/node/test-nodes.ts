@@ -15,6 +15,7 @@ import { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
 import { NO_DISK_FAULTS, SimulatedDrive } from '../../src/sim/disk/simulated-drive.ts';
 import { VirtualTime } from '../../src/sim/world/virtual-clock.ts';
 import { EVENTUAL, QUORUM } from '../dynamo/test-network.ts';
+import { ManualNetwork, type Message } from '../support/manual-network.ts';
 import { nodeOptions } from '../support/node-options.ts';
 import { executeAlone } from './execute-alone.ts';
 
@@ -24,9 +25,7 @@ export const STORE = 'data';
 /** Rings are immutable and slow to build, so all tests share them. */
 const RINGS = new RingCache();
 
-export interface Envelope {
-  readonly from: string;
-  readonly to: string;
+export interface Envelope extends Message {
   readonly bytes: Buffer;
   /** Whether it is in the lane of long messages, which short ones may overtake. */
   readonly isInLongLane: boolean;
@@ -49,7 +48,7 @@ export function asRelease080<T extends Nodes>(create: () => T): T {
 /**
  * Complete nodes in one process. Messages arrive when the test delivers them, and links stay up until it breaks them.
  */
-export class Nodes {
+export class Nodes extends ManualNetwork<Envelope> {
   readonly nodes = new Map<string, Node>();
   readonly logged: string[] = [];
   /** The `reason` of the last error that each node has logged with one. */
@@ -65,9 +64,6 @@ export class Nodes {
   onWallClock: (() => void) | undefined;
   /** Added to the wall clock of a node. */
   readonly wallOffsetsMs = new Map<string, number>();
-  lost: (envelope: Envelope) => boolean = () => false;
-  /** Whether the link's queue is full for a message, which its sender notices. */
-  isRefused: (envelope: Envelope) => boolean = () => false;
   /** Broken links, as `n1>n2`. */
   readonly broken = new Set<string>();
   /** Nodes with the links of 0.8.0. A cluster that is bootstrapped with one has its version until none is left. */
@@ -84,7 +80,6 @@ export class Nodes {
   readonly drives = new Map<string, SimulatedDrive>();
   /** The time of the drives. It follows `nowMs`. */
   readonly #time = new VirtualTime();
-  #envelopes: Envelope[] = [];
   /** Messages that arrive in the next iteration, after the short ones. */
   #late: Envelope[] = [];
   /** Callbacks for the next event-loop iteration. */
@@ -195,15 +190,11 @@ export class Nodes {
   #post(from: string, to: string, head: Uint8Array, body: Uint8Array | undefined, isOrdered: boolean): boolean {
     const bytes = Buffer.concat(body === undefined ? [head] : [head, body]);
     const isInLongLane = isOrdered || bytes.length > LONG_MESSAGE_BYTES;
-    const envelope = { from, to, bytes, isInLongLane, body };
-    if (this.isRefused(envelope)) return false;
-    this.#envelopes.push(envelope);
-    return true;
+    return this.post({ from, to, bytes, isInLongLane, body });
   }
 
-  /** Puts messages back in flight that a test has held back through `lost`. */
-  resend(envelopes: readonly Envelope[]): void {
-    this.#envelopes.unshift(...envelopes);
+  protected deliver({ from, to, bytes }: Envelope): void {
+    this.nodes.get(to)?.receive(from, bytes);
   }
 
   link(a: string, b: string): void {
@@ -234,18 +225,18 @@ export class Nodes {
     }
   }
 
-  settle(): void {
-    while (this.#envelopes.length + this.#late.length + this.#later.length + this.#soon.length > 0) {
+  /** Runs event-loop iterations until nothing is left to do. */
+  override settle(): void {
+    while (this.inFlight.length + this.#late.length + this.#later.length + this.#soon.length > 0) {
       for (const { action } of this.#later.splice(0)) action();
       const isLate = ({ isInLongLane }: Envelope): boolean => this.longLaneIsSlow && isInLongLane;
-      const envelopes = this.#envelopes.splice(0);
+      const envelopes = this.inFlight.splice(0);
       const arriving = [...envelopes.filter(envelope => !isLate(envelope)), ...this.#late];
       this.#late = envelopes.filter(isLate);
       for (const { bytes, body } of arriving)
         if (body && !bytes.subarray(bytes.length - body.length).equals(body))
           throw new Error('A sent body has changed');
-      for (const envelope of arriving)
-        if (!this.lost(envelope)) this.nodes.get(envelope.to)?.receive(envelope.from, envelope.bytes);
+      for (const envelope of arriving) this.arrive(envelope);
       for (const { action } of this.#soon.splice(0)) action();
       if (this.areSlow) return;
     }

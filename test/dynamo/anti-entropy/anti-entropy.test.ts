@@ -68,10 +68,10 @@ describe('Anti-entropy', () => {
     network.plant('n2', 'missing here', 'b', 0);
     network.plant('n1', 'both', 'old', 0);
     network.plant('n2', 'gone', 'old', 0);
-    network.drop(() => true);
+    network.lost = () => true;
     network.write('n2', 'same 7', { kind: 'expire', atMs: 2_000_000_000_000, condition: 'always' }, 0);
     network.advance(40);
-    network.drop(() => false);
+    network.lost = () => false;
     network.plant('n2', 'both', 'new', 0);
     network.plant('n1', 'gone', undefined, 0);
     network.sent.length = 0;
@@ -134,7 +134,7 @@ describe('Anti-entropy', () => {
     const network = oneKeyspace(2);
     for (let i = 0; i < 2000; i++) network.plant('n2', `{one}${i}`, 'v'.repeat(100), 0);
     const random = new SeededRandom(1);
-    network.drop(message => isSync(message) && randomChance(random, 0.4));
+    network.lost = message => isSync(message) && randomChance(random, 0.4);
     network.advance(12 * ANTI_ENTROPY.intervalMs);
     expect(network.keyspace('n1', 0).store.accounts.keyCount).toBe(2000);
     expect(network.node('n1').counters.resends + network.node('n2').counters.resends).toBeGreaterThan(0);
@@ -145,7 +145,7 @@ describe('Anti-entropy', () => {
       const network = oneKeyspace(2);
       network.plant('n2', 'k', 'v', 0);
       let lost = 0;
-      network.drop(message => message.type === type && lost++ < 2);
+      network.lost = message => message.type === type && lost++ < 2;
       network.advance(ANTI_ENTROPY.intervalMs + ANTI_ENTROPY.timeoutMs / 2);
       expect([lost > 2, network.valueAt('n1', 'k', 0)]).toEqual([true, 'v']);
     }
@@ -192,13 +192,13 @@ describe('Anti-entropy', () => {
     const network = oneKeyspace(2);
     for (let i = 0; i < 3000; i++) network.plant('n2', `{one}${i}`, 'v'.repeat(100), 0);
     let pages = 0;
-    network.drop(message => message.type === 'syncPageReply' && ++pages > 1);
+    network.lost = message => message.type === 'syncPageReply' && ++pages > 1;
     network.advance(ANTI_ENTROPY.intervalMs + 20);
     const half = network.keyspace('n1', 0).store.accounts.keyCount;
     expect(half).toBeGreaterThan(0);
     expect(half).toBeLessThan(3000);
     network.cut('n1', 'n2');
-    network.drop(() => false);
+    network.lost = () => false;
     network.heal('n1', 'n2');
     network.advance(40);
     expect(network.keyspace('n1', 0).store.accounts.keyCount).toBe(3000);
@@ -211,7 +211,7 @@ describe('Anti-entropy', () => {
     network.advance(20);
     network.plant('n1', 'newer here', 'a', 0);
     network.plant('n2', 'newer there', 'b', 0);
-    network.drop(between('n2', 'n1', 'syncOpen'));
+    network.lost = between('n2', 'n1', 'syncOpen');
     round(network);
     for (const name of ['n1', 'n2']) {
       expect(['newer here', 'newer there'].map(key => network.valueAt(name, key, 0))).toEqual(['a', 'b']);
@@ -267,7 +267,7 @@ describe('Anti-entropy', () => {
     };
     expect([open(2), open(1)]).toEqual([0, 1]);
     network.plant('n2', 'k', 'v', 0);
-    network.drop(ofType('syncDiffering'));
+    network.lost = ofType('syncDiffering');
     network.keyspace('n1', 0).beginRebuild();
     network.advance(ANTI_ENTROPY.intervalMs + 20);
     const compare = network.sent.findLast(between('n1', 'n2', 'syncCompare'))!;
@@ -298,7 +298,7 @@ describe('Anti-entropy', () => {
     const { cluster, engine } = network.node('n1');
     const messages = new LayoutCodec(new RecordCodec(engine.context.actors));
     network.plant('n2', 'k', 'v', 0);
-    network.drop(ofType('syncPageReply'));
+    network.lost = ofType('syncPageReply');
     engine.antiEntropy.syncSoon(cluster.peerOf('n2')!);
     network.advance(20);
     const isPage = between('n1', 'n2', 'syncPage');
@@ -367,7 +367,7 @@ describe('Anti-entropy', () => {
   it('sends a few large values at a time, and the next when those have arrived', SLOW, () => {
     const network = oneKeyspace(2);
     for (let i = 0; i < 200; i++) network.plant('n1', `{one}${i}`, 'v'.repeat(100_000), 0);
-    network.drop(between('n2', 'n1', 'syncOpen'));
+    network.lost = between('n2', 'n1', 'syncOpen');
     network.hold(between('n1', 'n2', 'replicate'));
     const { cluster, engine } = network.node('n1');
     engine.antiEntropy.syncSoon(cluster.peerOf('n2')!);
@@ -383,7 +383,7 @@ describe('Anti-entropy', () => {
   it('does not time out while large values are in flight to the peer', () => {
     const network = oneKeyspace(2);
     for (let i = 0; i < 4; i++) network.plant('n1', `{one}${i}`, 'v'.repeat(1_100_000), 0);
-    network.drop(between('n2', 'n1', 'syncOpen'));
+    network.lost = between('n2', 'n1', 'syncOpen');
     network.hold(ofType('replicate'));
     const sentRecords = () => network.sent.filter(ofType('replicate')).length;
     const outcomes: (string | undefined)[] = [];
@@ -401,7 +401,7 @@ describe('Anti-entropy', () => {
   it('requests a large value once, and waits for it', () => {
     const network = new TestNetwork({ nodes: 2, antiEntropy: { timeoutMs: 40 } });
     network.plant('n2', 'k', 'v'.repeat(8 << 20), 0);
-    network.drop(between('n2', 'n1', 'syncOpen'));
+    network.lost = between('n2', 'n1', 'syncOpen');
     network.hold(between('n2', 'n1', 'syncPageReply'));
     const { cluster, engine } = network.node('n1');
     engine.antiEntropy.syncSoon(cluster.peerOf('n2')!);
@@ -465,10 +465,10 @@ describe('A node that rebuilds its data', () => {
     SLOW,
     () => {
       const network = new TestNetwork({ nodes: 3 });
-      network.drop(about('n1'));
+      network.lost = about('n1');
       network.set('n2', 'k', 'v');
       network.settle();
-      network.drop(() => false);
+      network.lost = () => false;
       network.kill('n2');
       network.cut('n1', 'n3');
       network.restartEmpty('n2');
@@ -489,12 +489,12 @@ describe('A node that rebuilds its data', () => {
     for (let i = 0; i < 3000; i += 60) network.plant('n2', `{one}${i}`, 'changed', 0);
     network.keyspace('n1', 0).beginRebuild();
     let pages = 0;
-    network.drop(message => message.type === 'syncPageReply' && message.to === 'n1' && ++pages > 3);
+    network.lost = message => message.type === 'syncPageReply' && message.to === 'n1' && ++pages > 3;
     network.advance(ANTI_ENTROPY.intervalMs + 1000);
     expect(pages).toBeGreaterThan(3);
     expect(network.node('n1').counters.syncRecords).toBeGreaterThan(0);
     expect(network.keyspace('n1', 0).rebuild.slotsLeft).toBe(1);
-    network.drop(() => false);
+    network.lost = () => false;
     network.advance(4000);
     expect(network.keyspace('n1', 0).rebuild.slotsLeft).toBe(0);
     for (let i = 0; i < 3000; i += 60) expect(network.valueAt('n1', `{one}${i}`, 0)).toBe('changed');
@@ -528,12 +528,12 @@ describe('A node that rebuilds its data', () => {
     for (let i = 0; i < 2000; i++) network.plant('n2', `{one}${i}`, 'v'.repeat(200), 0);
     network.kill('n1');
     let pages = 0;
-    network.drop(message => message.type === 'syncPageReply' && ++pages > 2);
+    network.lost = message => message.type === 'syncPageReply' && ++pages > 2;
     network.restartEmpty('n1');
     network.advance(1000);
     expect(network.keyspace('n1', 0).store.accounts.keyCount).toBeGreaterThan(0);
     expect(network.keyspace('n1', 0).rebuild.slotsLeft).toBe(1);
-    network.drop(() => false);
+    network.lost = () => false;
     network.advance(4000);
     expect(network.keyspace('n1', 0).rebuild.slotsLeft).toBe(0);
     expect(network.keyspace('n1', 0).store.accounts.keyCount).toBe(2000);
@@ -632,12 +632,12 @@ describe('A sync that is requested', () => {
 
   it('fails with the reason why a replica was not compared', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.drop(about('n3'));
+    network.lost = about('n3');
     const outcomes = asked(network);
     expect(outcomes).toEqual([]);
     network.advance(2_000);
     expect(outcomes).toEqual(['n3 did not answer']);
-    network.drop(() => false);
+    network.lost = () => false;
     network.keyspace('n2').beginRebuild();
     expect(asked(network)).toEqual(['n2 is rebuilding']);
   });

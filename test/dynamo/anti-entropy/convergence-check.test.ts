@@ -38,7 +38,7 @@ describe('COTERIE CONVERGED', () => {
 
   it('names the node that did not respond', () => {
     const network = fiveNodes();
-    network.drop(message => message.type === 'convergenceReply' && message.from === 'n4');
+    network.lost = message => message.type === 'convergenceReply' && message.from === 'n4';
     expect(convergence(network, 'n1', 5_100)).toEqual([{ unavailable: 'n4 did not answer in 5000 ms' }]);
     // The request is sent once, and again every 500 ms.
     expect(network.sent.filter(between('n1', 'n4', 'convergence'))).toHaveLength(10);
@@ -49,7 +49,7 @@ describe('COTERIE CONVERGED', () => {
   it('repeats its request to nodes that have not responded', () => {
     const network = fiveNodes();
     let lost = 0;
-    network.drop(message => message.type === 'convergence' && message.to === 'n4' && lost++ < 2);
+    network.lost = message => message.type === 'convergence' && message.to === 'n4' && lost++ < 2;
     expect(convergence(network, 'n1', 1_100)).toEqual([{ differing: 0 }]);
   });
 
@@ -110,7 +110,7 @@ describe('COTERIE SYNC', () => {
 
   it('names the replica that did not respond or cannot be reached', () => {
     const network = new TestNetwork({ nodes: 3, keyspaces: [EVENTUAL] });
-    network.drop(between('n2', 'n1', 'syncRoot'));
+    network.lost = between('n2', 'n1', 'syncRoot');
     const silent = sync(network, 'n1');
     network.advance(3000);
     expect(silent).toEqual(['n2 did not answer']);
@@ -128,7 +128,7 @@ describe('COTERIE SYNC', () => {
 
   it('names the replica that was not compared because it is merging slots', () => {
     const { network, merge } = joining();
-    network.drop(between('n4', 'n1', 'syncOpen'));
+    network.lost = between('n4', 'n1', 'syncOpen');
     network.adopt(merge);
     const results = sync(network, 'n1');
     network.advance(20);
@@ -140,7 +140,7 @@ describe('COTERIE SYNC', () => {
     network.plant('n1', 'k', 'v', 0);
     network.kill('n2');
     network.restartEmpty('n2');
-    network.drop(({ from, type }) => from === 'n2' && type !== 'syncRoot');
+    network.lost = ({ from, type }) => from === 'n2' && type !== 'syncRoot';
     const results = sync(network, 'n1');
     network.advance(100);
     expect(results).toEqual(['n2 is rebuilding']);

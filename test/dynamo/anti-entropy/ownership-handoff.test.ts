@@ -157,7 +157,7 @@ describe('A record of a slot that the node no longer owns', () => {
     const { engine } = network.node('n1');
     const before = engine.handoff.slots;
     // n2 does not respond, so the slots that it shares with other owners go to those.
-    network.drop(between('n1', 'n2'));
+    network.lost = between('n1', 'n2');
     network.advance(20_000);
     expect(before).toBeGreaterThan(0);
     expect(engine.handoff.slots).toBe(0);

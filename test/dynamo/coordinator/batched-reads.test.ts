@@ -46,7 +46,7 @@ describe('Quorum reads of one event-loop iteration', () => {
 
   test('query the other replicas when the first ones do not respond', () => {
     const network = filled();
-    network.drop(about('n2'));
+    network.lost = about('n2');
     const outcomes = readAll(network);
     network.advance(120);
     expect(outcomes.map(only)).toEqual(KEYS.map(key => read(`of ${key}`)));

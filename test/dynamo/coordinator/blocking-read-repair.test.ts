@@ -34,7 +34,7 @@ function readTwice(network: TestNetwork, db: number, value: string | undefined) 
 describe('A read with blocking repair', () => {
   it('is answered when R replicas hold what it found, so that no later read finds less', () => {
     const network = threeNodes();
-    network.drop(about(SPARED));
+    network.lost = about(SPARED);
     network.plant('n1', 'k', 'v', DB);
     network.hold(between(ASKED, 'n1', 'replicated'));
     const outcome = network.get('n1', 'k', DB);
@@ -63,7 +63,7 @@ describe('A read with blocking repair', () => {
 
   it('otherwise may find less, if the reply arrived and the repair was lost with the coordinator', () => {
     const network = threeNodes();
-    network.drop(({ type }) => type === 'replicate');
+    network.lost = ({ type }) => type === 'replicate';
     network.plant('n1', 'k', 'v', 1);
     const first = network.get('n1', 'k', 1);
     network.settle();
@@ -109,7 +109,7 @@ describe('A read with blocking repair', () => {
 
   it('returns the newer version that a replica has by now', () => {
     const network = threeNodes();
-    network.drop(about(SPARED));
+    network.lost = about(SPARED);
     network.plant('n1', 'k', 'v', DB);
     network.hold(({ type }) => type === 'replicate');
     const outcome = network.get('n1', 'k', DB);
@@ -123,11 +123,10 @@ describe('A read with blocking repair', () => {
 
   it('does not count copies on rebuilding replicas', () => {
     const network = threeNodes();
-    network.drop(({ type }) => type.startsWith('sync'));
+    network.lost = ({ type }) => type.startsWith('sync');
     network.restartEmpty(ASKED);
-    network.drop(
-      ({ from, to, type }) => type.startsWith('sync') || (from === 'n1' && to === SPARED && type === 'replicate'),
-    );
+    network.lost = ({ from, to, type }) =>
+      type.startsWith('sync') || (from === 'n1' && to === SPARED && type === 'replicate');
     network.set('n1', 'k', 'v', DB);
     network.settle();
     expect(network.valueAt(ASKED, 'k', DB)).toBe('v');
@@ -141,7 +140,7 @@ describe('A read with blocking repair', () => {
   it('returns UNAVAILABLE within the read timeout if too few replicas acknowledge the repair', () => {
     const network = threeNodes();
     network.plant('n1', 'k', 'v', DB);
-    network.drop(({ type }) => type === 'replicate');
+    network.lost = ({ type }) => type === 'replicate';
     const outcome = network.get('n1', 'k', DB);
     network.advance(480);
     expect(outcome).toEqual([]);
@@ -153,7 +152,7 @@ describe('A read with blocking repair', () => {
   it("reports the repair's time budget in whole milliseconds, whatever the clock's resolution", () => {
     const network = threeNodes();
     network.plant('n1', 'k', 'v', DB);
-    network.drop(({ type }) => type === 'replicate');
+    network.lost = ({ type }) => type === 'replicate';
     network.hold(({ type }) => type === 'readReply');
     const outcome = network.get('n1', 'k', DB);
     network.settle();
@@ -185,7 +184,7 @@ describe('A read with blocking repair while its slot moves', () => {
     network.node('n4').cluster.peerOf(leaves)!.alive = knows;
     network.advance(5_000);
     expect(network.node('n4').cluster.progress().left).toBe(0);
-    network.drop(({ from, to, type }) => type === 'replicate' && from === lost && to !== leaves);
+    network.lost = ({ from, to, type }) => type === 'replicate' && from === lost && to !== leaves;
     const written = network.set(lost, key, 'v');
     network.settle();
     expect([written, network.valueAt(leaves, key), network.valueAt('n4', key)]).toEqual([[], 'v', undefined]);
@@ -197,7 +196,7 @@ describe('A read with blocking repair while its slot moves', () => {
     // A read without a response is retried.
     if (early.length === 0) network.advance(120);
     network.kill(lost);
-    network.drop(() => false);
+    network.lost = () => false;
     network.adopt(advanced(merge), [leaves, other, 'n4']);
     const after = network.get(other, key);
     network.settle();

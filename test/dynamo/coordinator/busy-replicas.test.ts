@@ -4,7 +4,7 @@ import { between, type CopiedOutcome, type Envelope, only, TestNetwork, WRITTEN 
 /** Makes these nodes busy. @returns a function that lets time pass, in which each receives one message per tick. */
 function slowDown(network: TestNetwork, ...names: readonly string[]): (ms: number) => void {
   const queues = new Map<string, Envelope[]>(names.map(name => [name, []]));
-  network.drop(message => queues.get(message.to)?.push(message) !== undefined);
+  network.lost = message => queues.get(message.to)?.push(message) !== undefined;
   return ms => {
     for (let passed = 0; passed < ms; passed += 20) {
       network.advance(20);
@@ -55,7 +55,7 @@ describe('While replicas work through a queue that is longer than request-timeou
 
 it('A write whose messages are lost times out on time, although later writes succeed', () => {
   const network = new TestNetwork({ nodes: 3 });
-  network.drop(({ bytes }) => bytes.includes('lost'));
+  network.lost = ({ bytes }) => bytes.includes('lost');
   const outcomes = network.set('n1', 'lost', 'v');
   for (let passed = 0; passed < 520; passed += 20) {
     network.advance(20);

@@ -56,13 +56,13 @@ describe('An unacknowledged write that was read and then replaced', () => {
   it('does not come back if its reader was a replica that its coordinator cannot reach', () => {
     const network = threeNodes();
     network.cut('n1', 'n3');
-    network.drop(between('n2', 'n1', 'replicated'));
+    network.lost = between('n2', 'n1', 'replicated');
     const first = network.set('n1', 'k', 'first');
     network.settle();
     expect(readAt(network, 'n3')).toEqual(read('first'));
     network.set('n3', 'k', 'second');
     network.settle();
-    network.drop(() => false);
+    network.lost = () => false;
     network.advance(200);
     expect(readAt(network, 'n3')).toEqual(read('second'));
     expect(only(first).status).toBe('unavailable');
@@ -72,14 +72,14 @@ describe('An unacknowledged write that was read and then replaced', () => {
     const network = threeNodes();
     const lost = [between('n2', 'n1', 'replicated'), between('n2', 'n1', 'read'), between('n1', 'n3')];
     const repairOfN3 = between('n2', 'n3', 'replicate');
-    network.drop(message => repairOfN3(message) || lost.some(matches => matches(message)));
+    network.lost = message => repairOfN3(message) || lost.some(matches => matches(message));
     network.set('n1', 'k', 'first');
     network.settle();
     expect(readAt(network, 'n2')).toEqual(read('first'));
-    network.drop(message => lost.some(matches => matches(message)));
+    network.lost = message => lost.some(matches => matches(message));
     network.set('n2', 'k', 'second');
     network.settle();
-    network.drop(between('n2', 'n1', 'replicated'));
+    network.lost = between('n2', 'n1', 'replicated');
     network.advance(200);
     expect(readAt(network, 'n2')).toEqual(read('second'));
   });
@@ -88,10 +88,10 @@ describe('An unacknowledged write that was read and then replaced', () => {
 it('A write that no other replica has held is restamped, even among the first writes of a cluster', () => {
   const network = new TestNetwork({ nodes: 3, keyspaces: [QUORUM] });
   network.advance(60);
-  network.drop(() => true);
+  network.lost = () => true;
   const first = network.set('n1', 'k', 'first');
   network.settle();
-  network.drop(() => false);
+  network.lost = () => false;
   // Its version vector covers the first write, which the other replicas get only by retransmission.
   network.set('n1', 'k', 'second');
   network.advance(200);

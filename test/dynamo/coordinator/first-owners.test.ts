@@ -146,7 +146,7 @@ describe.each([0, 1])('the first owner in database %i', db => {
     for (let seed = 1; seed <= 10; seed++) {
       const { network, first, second, all, increment, found } = cluster();
       let claims = seed;
-      network.drop(({ type }) => type === 'claim' && claims++ % 3 === 0);
+      network.lost = ({ type }) => type === 'claim' && claims++ % 3 === 0;
       network.cut(first, second);
       network.heal(first, second);
       network.advance(1_000, { copies: 2, seed });

@@ -54,7 +54,7 @@ describe('A node that holds no copy of the key', () => {
 
   it('gives a write to a second coordinator if the first provably never got it', () => {
     const { network, replicas, stranger } = fiveNodes();
-    network.refuse(between(stranger, replicas[0]));
+    network.isRefused = between(stranger, replicas[0]);
     const outcomes = network.set(stranger, KEY, 'v');
     network.settle();
     expect(only(outcomes)).toEqual(WRITTEN);
@@ -63,7 +63,7 @@ describe('A node that holds no copy of the key', () => {
 
   it('returns UNAVAILABLE at once if every link refuses the operation: no node has it', () => {
     const { network, stranger } = fiveNodes();
-    network.refuse(ofType('forward'));
+    network.isRefused = ofType('forward');
     const unavailable = { status: 'unavailable', reason: '0 of 3 replicas are reachable' };
     expect(network.set(stranger, KEY, 'v')).toEqual([unavailable]);
     expect(network.get(stranger, KEY)).toEqual([unavailable]);
@@ -111,7 +111,7 @@ describe('A node that holds no copy of the key', () => {
 
   it('gives a write that may have arrived to no second coordinator, and reports an unknown outcome', () => {
     const { network, replicas, stranger } = fiveNodes();
-    network.drop(ofType('forwardReply'));
+    network.lost = ofType('forwardReply');
     const outcomes = network.set(stranger, KEY, 'v');
     network.advance(580);
     expect(outcomes).toEqual([]);
@@ -152,7 +152,7 @@ describe('A node that holds no copy of the key', () => {
   it('waits longer for a large value once the coordinator has announced it', () => {
     const { network, replicas, stranger } = fiveNodes();
     for (const name of replicas) network.plant(name, KEY, 'x'.repeat(2_000_000));
-    network.drop(ofType('forwardReply'));
+    network.lost = ofType('forwardReply');
     const outcomes = network.write(stranger, KEY, setTo('w', { returnBefore: true }));
     network.advance(680);
     expect(outcomes).toEqual([]);
@@ -162,7 +162,7 @@ describe('A node that holds no copy of the key', () => {
 
   it('waits longer while a large value is in flight to the coordinator', () => {
     const { network, replicas, stranger } = fiveNodes();
-    network.drop(ofType('forwardReply'));
+    network.lost = ofType('forwardReply');
     const outcomes = network.set(stranger, KEY, 'x'.repeat(2_000_000));
     network.advance(880);
     expect(outcomes).toEqual([]);
@@ -186,11 +186,11 @@ describe('A node that holds no copy of the key', () => {
     const { network, replicas, stranger } = fiveNodes();
     network.set(replicas[0], KEY, 'v');
     network.settle();
-    network.drop(message => message.to === replicas[0] && message.type === 'forward');
+    network.lost = message => message.to === replicas[0] && message.type === 'forward';
     const slow = network.get(stranger, KEY);
     network.advance(20);
     expect(only(slow)).toEqual(read('v'));
-    network.drop(() => false);
+    network.lost = () => false;
     network.hold(ofType('forward'));
     const lost = network.get(stranger, KEY);
     network.settle();
@@ -241,7 +241,7 @@ describe('A node that holds no copy of the key', () => {
   it('refuses further operations at its limit', () => {
     const network = new TestNetwork({ nodes: 5, limits: { maxPendingOperations: 1 } });
     const [stranger] = network.othersThan(KEY);
-    network.drop(() => true);
+    network.lost = () => true;
     network.get(stranger!, KEY);
     expect(network.get(stranger!, KEY)).toEqual([
       { status: 'unavailable', reason: '1 operations are being forwarded' },
@@ -256,7 +256,7 @@ describe('A node that holds no copy of the key', () => {
     network.kill(stranger);
     network.restartEmpty(stranger);
     network.settle();
-    network.drop(between(stranger, replicas[0], 'forward'));
+    network.lost = between(stranger, replicas[0], 'forward');
     const outcomes = network.set(stranger, KEY, 'never arrives');
     network.release();
     expect(network.sent.filter(ofType('forwardReply'))).toHaveLength(1);

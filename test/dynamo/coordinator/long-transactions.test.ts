@@ -2,7 +2,6 @@ import { describe, expect, it, vi } from 'vitest';
 import { Transactions } from '../../../src/records/transactions/transactions.ts';
 import { leaderlessOf } from '../../../src/sim/checkers/stored-keyspace.ts';
 import { SlowLinks } from '../../node/slow-links.ts';
-import type { Envelope } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 
 const NEXT = `local n = (tonumber(redis.call('get', KEYS[1])) or 0) + 1 redis.call('set', KEYS[1], n) return n`;
@@ -20,9 +19,10 @@ describe.each([0, 1])('a script that keeps its owner silent in database %i', db 
     vi.spyOn(Transactions.prototype, 'run').mockImplementation(function (this: Transactions, transaction, rules) {
       const effect = run.call(this, transaction, rules);
       if (transaction.kind === 'write' || transaction.call || transaction.commands[0]!.length === 4) return effect;
-      const [node, lost, held] = [nodes.node(first), nodes.lost, [] as Envelope[]];
+      const [node, lost] = [nodes.node(first), nodes.lost];
       nodes.nodes.delete(first);
-      nodes.lost = envelope => envelope.to === first && held.push(envelope) > 0;
+      nodes.lost = () => false;
+      nodes.hold(({ to }) => to === first);
       // A read finds the silent owner out, without becoming a write of unknown outcome.
       at(second).send('EVAL_RO "return 1" 1 k');
       nodes.advance(60);
@@ -31,7 +31,7 @@ describe.each([0, 1])('a script that keeps its owner silent in database %i', db 
       nodes.advance(runMs - 60);
       nodes.nodes.set(first, node);
       nodes.lost = lost;
-      nodes.resend(held);
+      nodes.resend();
       return effect;
     });
     return { nodes, first, third, at, others };

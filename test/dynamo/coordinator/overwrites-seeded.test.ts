@@ -51,7 +51,7 @@ function historyOf(network: TestNetwork, key: string, seed: number): readonly Op
   for (const node of network.nodes.values()) node.wallOffsetMs = randomBelow(random, 30);
   const slow = pick(names);
   const pace = pick([3, 8, 20]);
-  network.drop(message => inFlight.push(message) > 0);
+  network.lost = message => inFlight.push(message) > 0;
   while (history.length < OPERATIONS || inFlight.length > 0) {
     if (history.length < OPERATIONS && (inFlight.length === 0 || randomBelow(random, pace) === 0)) {
       begin(pick(['set', 'add', 'add', 'get'] as const), pick(names));
@@ -66,7 +66,7 @@ function historyOf(network: TestNetwork, key: string, seed: number): readonly Op
     }
     recordEnds();
   }
-  network.drop(() => false);
+  network.lost = () => false;
   network.advance(200);
   for (const name of names) {
     recordEnds();

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
 import type { Mutation } from '../../../src/storage/operations/mutation.ts';
 import { RegionNodes } from '../../node/region-nodes.ts';
-import { client, type Envelope, three } from '../../node/test-nodes.ts';
+import { client, three } from '../../node/test-nodes.ts';
 import { about, between, only, read, setTo, TestNetwork, WRITTEN } from '../test-network.ts';
 
 const add = (amount: number): Mutation => ({ kind: 'add', amount: String(amount), isInteger: true });
@@ -10,11 +10,11 @@ const add = (amount: number): Mutation => ({ kind: 'add', amount: String(amount)
 /** n2 and n3 have acknowledged an increment of `c` by 5, which n1 has missed. */
 function missedByN1(): TestNetwork {
   const network = new TestNetwork({ nodes: 3 });
-  network.drop(about('n1'));
+  network.lost = about('n1');
   const outcomes = network.write('n2', 'c', add(5));
   network.advance(20);
   expect(only(outcomes).status).toBe('written');
-  network.drop(() => false);
+  network.lost = () => false;
   network.sent.length = 0;
   return network;
 }
@@ -36,7 +36,7 @@ describe('A quorum SET whose coordinator has missed an increment', () => {
 
   it('replies only once a quorum has the reset, which then survives the coordinator', () => {
     const network = missedByN1();
-    network.drop(about('n3'));
+    network.lost = about('n3');
     network.hold(message => between('n1', 'n2')(message) && network.valueAt('n2', 'c') === '105');
     const outcomes = network.set('n1', 'c', '100');
     network.settle();
@@ -45,7 +45,7 @@ describe('A quorum SET whose coordinator has missed an increment', () => {
     network.settle();
     expect(only(outcomes)).toEqual(WRITTEN);
     network.kill('n1');
-    network.drop(() => false);
+    network.lost = () => false;
     expect(valuesOf(network, 'n3', 'n2')).toEqual([read('100'), read('100')]);
   });
 
@@ -68,7 +68,7 @@ describe('A quorum SET whose coordinator has missed an increment', () => {
   it('keeps an increment on top of it that reaches a replica before the SET does', () => {
     const network = missedByN1();
     network.hold(message => message.to === 'n1' || between('n1', 'n3')(message));
-    network.drop(between('n2', 'n1'));
+    network.lost = between('n2', 'n1');
     const outcomes = network.set('n1', 'c', '100');
     network.settle();
     network.write('n2', 'c', add(1));
@@ -85,13 +85,13 @@ describe('A quorum SET whose coordinator has missed an increment', () => {
     network.hold(message => message.to === 'n1');
     network.set('n1', 'c', '0');
     network.advance(20);
-    network.drop(between('n1', 'n3'));
+    network.lost = between('n1', 'n3');
     network.release();
-    network.drop(about('n1'));
+    network.lost = about('n1');
     const outcomes = network.set('n3', 'c', '777');
     network.advance(60);
     expect(only(outcomes)).toEqual(WRITTEN);
-    network.drop(about('n3'));
+    network.lost = about('n3');
     const reads = network.get('n1', 'c');
     network.advance(60);
     expect(only(reads)).toEqual(read('777'));
@@ -118,10 +118,10 @@ it('A quorum SET of an ordinary key takes one round', () => {
 it('No read sees a SET together with missed increments if its coordinator knows that the key is a counter', () => {
   const network = missedByN1();
   valuesOf(network, 'n1');
-  network.drop(about('n1'));
+  network.lost = about('n1');
   network.write('n2', 'c', add(2));
   network.advance(20);
-  network.drop(() => false);
+  network.lost = () => false;
   network.hold(
     message => message.type === 'replicated' && message.to === 'n1' && network.valueAt(message.from, 'c') !== '7',
   );
@@ -161,19 +161,15 @@ it('A SET of a collection keeps the fields of a new collection that replaces it 
   };
   start('n1', 'HSET k old 1');
   // From the SET's read of the fields on, only the other replica reaches n1. So n1 gets the HSET, but not the DEL.
-  const held: Envelope[] = [];
   let queried: string | undefined;
-  nodes.lost = envelope => {
-    const { from, to, bytes } = envelope;
+  nodes.hold(({ from, to, bytes }) => {
     if (from === 'n1' && bytes[0] === MessageType.read) queried ??= to;
-    const isHeld = queried !== undefined && (to === 'n1' ? from === queried : from === 'n1' && to !== queried);
-    return isHeld && held.push(envelope) > 0;
-  };
+    return queried !== undefined && (to === 'n1' ? from === queried : from === 'n1' && to !== queried);
+  });
   const set = start('n1', 'SET k v');
   const other = queried === 'n2' ? 'n3' : 'n2';
   expect([start(queried!, 'DEL k')(), start(other, 'HSET k new 1')(), set()]).toEqual([':1', ':1', '']);
-  nodes.lost = () => false;
-  for (const { from, to, bytes } of held) nodes.nodes.get(to)!.receive(from, bytes);
+  nodes.release();
   nodes.advance(100);
   expect([set(), start(other, 'HKEYS k')()]).toEqual(['+OK', '*1 $3 new']);
 });

@@ -66,7 +66,7 @@ describe('A value that was dropped early by a clock that was ahead', () => {
 
   it('is requested every 10 s while no replica has it, until its expiry', () => {
     const { network } = lost();
-    network.drop(ofType('readReply'));
+    network.lost = ofType('readReply');
     const askedWithin = (ms: number): number => {
       const before = network.node('n2').counters.missesAsked;
       network.advance(ms);

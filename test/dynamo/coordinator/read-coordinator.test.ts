@@ -63,7 +63,7 @@ describe('A read', () => {
 
   it('counts each replica once, even if its response is duplicated', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.drop(about('n3'));
+    network.lost = about('n3');
     const outcomes = network.get('n1', 'k', 1, 3);
     network.settle({ copies: 3 });
     expect(outcomes).toEqual([]);
@@ -76,7 +76,7 @@ describe('A read', () => {
     network.sent.length = 0;
     network.get('n1', 'k');
     const asked = network.sent.find(ofType('batchedRead'))!.to;
-    network.drop(about(asked));
+    network.lost = about(asked);
     const outcomes = network.get('n1', 'k');
     network.settle();
     expect(outcomes).toEqual([]);
@@ -86,7 +86,7 @@ describe('A read', () => {
 
   it('returns UNAVAILABLE with the numbers if too few replicas respond in time', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.drop(ofType('readReply'));
+    network.lost = ofType('readReply');
     const outcomes = network.get('n1', 'k');
     network.advance(480);
     expect(outcomes).toEqual([]);
@@ -98,7 +98,7 @@ describe('A read', () => {
   it('waits longer for a large value once a replica has announced it', () => {
     const network = new TestNetwork({ nodes: 3 });
     for (const name of ['n2', 'n3']) network.plant(name, 'k', 'x'.repeat(2_000_000));
-    network.drop(ofType('readReply'));
+    network.lost = ofType('readReply');
     const outcomes = network.get('n1', 'k');
     network.advance(180);
     expect(network.node('n1').counters.resends).toBe(0);
@@ -118,7 +118,7 @@ describe('A read', () => {
 
   it('is refused if too many reads are waiting', () => {
     const network = new TestNetwork({ nodes: 3, limits: { maxPendingOperations: 1 } });
-    network.drop(() => true);
+    network.lost = () => true;
     network.get('n1', 'a');
     expect(network.get('n1', 'b')).toEqual([{ status: 'unavailable', reason: '1 reads are waiting for replicas' }]);
   });
@@ -179,7 +179,7 @@ describe('A miss at R=1', () => {
 
   it('returns nil after the timeout if a reachable replica does not respond, because this node alone satisfies R', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.drop(about('n3'));
+    network.lost = about('n3');
     const outcomes = network.get('n1', 'k', 0);
     network.advance(500);
     expect(only(outcomes)).toEqual(read(undefined));
@@ -187,7 +187,7 @@ describe('A miss at R=1', () => {
 
   it('is answered when the key is written meanwhile, even if the others do not respond', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.drop(ofType('readReply'));
+    network.lost = ofType('readReply');
     const outcomes = network.get('n1', 'k', 0);
     network.set('n2', 'k', 'v', 0);
     network.advance(200);
@@ -255,10 +255,10 @@ describe('Read repair', () => {
     const network = new TestNetwork({ nodes: 3 });
     network.set('n1', 'k', 'v');
     network.settle();
-    network.drop(about('n3'));
+    network.lost = about('n3');
     network.write('n1', 'k', { kind: 'expire', atMs: 2_000_000_000_000, condition: 'always' });
     network.advance(200);
-    network.drop(() => false);
+    network.lost = () => false;
     network.get('n1', 'k', 1, 3);
     network.settle();
     expect(network.heldAt('n3', 'k')!.expiry?.atMs).toBe(2_000_000_000_000);
@@ -280,7 +280,7 @@ describe('A rebuilding replica', () => {
     const network = new TestNetwork({ nodes: 3 });
     network.keyspace('n2').beginRebuild();
     network.plant('n2', 'k', 'v');
-    network.drop(about('n3'));
+    network.lost = about('n3');
     const outcomes = network.get('n1', 'k');
     network.advance(400);
     expect(outcomes).toEqual([]);
@@ -311,7 +311,7 @@ describe('A rebuilding replica', () => {
   it('stores writes, but acknowledges none if W is more than one', () => {
     const network = new TestNetwork({ nodes: 3 });
     network.keyspace('n2').beginRebuild();
-    network.drop(about('n3'));
+    network.lost = about('n3');
     const outcomes = network.set('n1', 'k', 'v');
     network.advance(300);
     expect(outcomes).toEqual([]);

@@ -25,11 +25,11 @@ describe('A write', () => {
     const three = network.set('n1', 'l', 'v', 1, 3);
     network.settle();
     expect([two, three]).toEqual([[], []]);
-    network.drop(message => message.from === 'n3');
+    network.lost = message => message.from === 'n3';
     network.release();
     expect(only(two)).toEqual(WRITTEN);
     expect(three).toEqual([]);
-    network.drop(() => false);
+    network.lost = () => false;
     network.advance(200);
     expect(only(three)).toEqual(WRITTEN);
   });
@@ -44,7 +44,7 @@ describe('A write', () => {
 
   it('counts each replica once, even if its acknowledgement is duplicated', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.drop(about('n3'));
+    network.lost = about('n3');
     const outcomes = network.set('n1', 'k', 'v', 1, 3);
     network.settle({ copies: 3 });
     network.advance(300, { copies: 3 });
@@ -53,10 +53,10 @@ describe('A write', () => {
 
   it('is resent only to replicas that have not responded', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.drop(between('n1', 'n3', 'replicate'));
+    network.lost = between('n1', 'n3', 'replicate');
     const outcomes = network.set('n1', 'k', 'v', 1, 3);
     network.settle();
-    network.drop(() => false);
+    network.lost = () => false;
     network.sent.length = 0;
     network.advance(100);
     expect(only(outcomes)).toEqual(WRITTEN);
@@ -66,7 +66,7 @@ describe('A write', () => {
 
   it('returns UNAVAILABLE with the numbers if too few acknowledge in time, and may yet appear', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.drop(ofType('replicated'));
+    network.lost = ofType('replicated');
     const outcomes = network.set('n1', 'k', 'v');
     network.advance(480);
     expect(outcomes).toEqual([]);
@@ -79,7 +79,7 @@ describe('A write', () => {
 
   it("of a large value is resent, and times out, only after the value's transfer time", () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.drop(ofType('replicated'));
+    network.lost = ofType('replicated');
     // To two nodes, at 20 MB/s.
     const outcomes = network.set('n1', 'k', 'x'.repeat(1_000_000));
     network.advance(180);
@@ -102,7 +102,7 @@ describe('A write', () => {
     network.settle();
     expect([outcomes, network.valueAt('n2', 'k')]).toEqual([[], 'v']);
     network.restartEmpty('n3');
-    network.drop(({ type, from, to }) => type.startsWith('replicate') && (from === 'n3' || to === 'n3'));
+    network.lost = ({ type, from, to }) => type.startsWith('replicate') && (from === 'n3' || to === 'n3');
     network.release();
     network.advance(400);
     expect(only(outcomes)).toEqual(WRITTEN);
@@ -119,7 +119,7 @@ describe('A write', () => {
 
   it('is refused if too many writes are waiting', () => {
     const network = new TestNetwork({ nodes: 3, limits: { maxPendingOperations: 2 } });
-    network.drop(() => true);
+    network.lost = () => true;
     const outcomes = ['a', 'b', 'c'].map(key => network.set('n1', key, 'v'));
     expect(outcomes[2]).toEqual([{ status: 'unavailable', reason: '2 writes are waiting for replicas' }]);
     expect(outcomes.slice(0, 2)).toEqual([[], []]);
@@ -142,11 +142,11 @@ describe('A write', () => {
     const network = new TestNetwork({ nodes: 4 });
     const [first] = network.replicasOf('k');
     const [stranger] = network.othersThan('k');
-    network.drop(ofType('replicated'));
+    network.lost = ofType('replicated');
     const outcomes = network.set(first!, 'k', 'v');
     network.settle();
     const answer = network.sent.find(ofType('replicated'))!;
-    network.drop(() => false);
+    network.lost = () => false;
     network.deliverAgain({ ...answer, from: stranger! });
     expect(outcomes).toEqual([]);
     network.deliverAgain(answer);
@@ -158,7 +158,7 @@ describe('The lowest undelivered timestamp', () => {
   /** All acknowledgements to `n1` are lost. */
   function withoutAnswers(): TestNetwork {
     const network = new TestNetwork({ nodes: 3 });
-    network.drop(({ type, to }) => type === 'replicated' && to === 'n1');
+    network.lost = ({ type, to }) => type === 'replicated' && to === 'n1';
     return network;
   }
 
@@ -211,16 +211,16 @@ describe('A replica that holds a greater timestamp', () => {
     const network = new TestNetwork({ nodes: 3 });
     network.node('n1').wallOffsetMs = 60_000;
     // n2 writes next. Everything from which it could learn of the first write is lost.
-    network.drop(about('n2'));
+    network.lost = about('n2');
     const first = network.set('n1', 'k', 'first');
     network.settle();
     expect(only(first)).toEqual(WRITTEN);
-    network.drop(between('n1', 'n2'));
+    network.lost = between('n1', 'n2');
     const second = network.set('n2', 'k', 'second');
     network.settle();
     expect(only(second)).toEqual(WRITTEN);
     expect(network.node('n2').counters.restamps).toBe(1);
-    network.drop(() => false);
+    network.lost = () => false;
     network.advance(300);
     expect(ALL.map(name => network.valueAt(name, 'k'))).toEqual(['second', 'second', 'second']);
   });
@@ -239,10 +239,10 @@ describe('A replica that holds a greater timestamp', () => {
     const network = new TestNetwork({ nodes: 3 });
     network.node('n3').wallOffsetMs = 60_000;
     network.plant('n3', 'k', 'newer');
-    network.drop(message => about('n2')(message) || (message.type === 'replicated' && message.to === 'n1'));
+    network.lost = message => about('n2')(message) || (message.type === 'replicated' && message.to === 'n1');
     const outcomes = network.set('n1', 'k', 'mine');
     network.settle();
-    network.drop(about('n2'));
+    network.lost = about('n2');
     const behind = network.sent.find(ofType('replicated'))!;
     // Only the response `behind` arrives.
     network.hold(() => true);
@@ -260,14 +260,14 @@ describe('A replica that holds a greater timestamp', () => {
     network.plant('n3', 'k', 'newer');
     let sentToN2 = 0;
     network.hold(between('n2', 'n1', 'replicated'));
-    network.drop(message => between('n1', 'n2', 'replicate')(message) && ++sentToN2 > 1);
+    network.lost = message => between('n1', 'n2', 'replicate')(message) && ++sentToN2 > 1;
     const outcomes = network.set('n1', 'k', 'mine', 1, 3);
     network.settle();
     expect(network.node('n1').counters.restamps).toBe(1);
     // These responses of n2 refer to the first timestamp.
     network.release();
     expect(outcomes).toEqual([]);
-    network.drop(() => false);
+    network.lost = () => false;
     network.advance(200);
     expect(only(outcomes)).toEqual(WRITTEN);
   });
@@ -279,10 +279,10 @@ describe('A replica that holds a greater timestamp', () => {
     network.hold(between('n3', 'n1', 'replicated'));
     const outcomes = network.set('n1', 'k', 'mine', 1, 3);
     network.settle();
-    network.drop(between('n2', 'n1', 'replicated'));
+    network.lost = between('n2', 'n1', 'replicated');
     network.release();
     expect([network.valueAt('n3', 'k'), outcomes]).toEqual(['mine', []]);
-    network.drop(() => false);
+    network.lost = () => false;
     network.advance(100);
     expect(only(outcomes)).toEqual(WRITTEN);
     expect(ALL.map(name => network.valueAt(name, 'k'))).toEqual(['mine', 'mine', 'mine']);
@@ -316,13 +316,13 @@ describe('An acknowledged write', () => {
       });
       let last = '';
       for (let i = 0; i < 8; i++) {
-        network.drop(about(ALL[(seed + i) % 3]!));
+        network.lost = about(ALL[(seed + i) % 3]!);
         const value = `v${i}`;
         const outcomes = network.set(ALL[(seed + i + 1 + (seed % 2)) % 3]!, 'k', value);
         network.settle({ copies: 2, seed: seed * 100 + i });
         if (outcomes[0]?.status === 'written') last = value;
       }
-      network.drop(() => false);
+      network.lost = () => false;
       const seen = network.get('n1', 'k');
       network.settle({ seed });
       expect([seed, only(seen)]).toEqual([seed, read(last)]);
@@ -389,11 +389,11 @@ describe('EXPIRE', () => {
     const network = new TestNetwork({ nodes: 3 });
     network.set('n1', 'k', 'old', 0);
     network.settle();
-    network.drop(about('n1'));
+    network.lost = about('n1');
     network.advance(40);
     network.set('n2', 'k', 'new', 0);
     network.settle();
-    network.drop(() => false);
+    network.lost = () => false;
     network.advance(40);
     network.write('n1', 'k', { kind: 'expire', atMs: 2_000_000_000_000, condition: 'always' }, 0);
     network.settle();

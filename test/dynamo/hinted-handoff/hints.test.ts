@@ -12,7 +12,7 @@ const isSync = (type: string): boolean => type.startsWith('sync');
 /** Three nodes without anti-entropy, so that a missed write can only arrive by a hint. */
 function withoutAntiEntropy(options: Partial<ConstructorParameters<typeof TestNetwork>[0]> = {}): TestNetwork {
   const network = new TestNetwork({ nodes: 3, antiEntropy: NEVER_SYNC, ...options });
-  network.drop(({ type }) => isSync(type));
+  network.lost = ({ type }) => isSync(type);
   return network;
 }
 
@@ -85,7 +85,7 @@ describe('A hint', () => {
 
   it('is recorded for each replica that has not acknowledged a write when the write times out', () => {
     const network = withoutAntiEntropy();
-    network.drop(({ from, to, type }) => isSync(type) || (from === 'n1' && to === 'n3' && type === 'replicate'));
+    network.lost = ({ from, to, type }) => isSync(type) || (from === 'n1' && to === 'n3' && type === 'replicate');
     const outcomes = network.set('n1', 'k', 'v', 1, 3);
     network.advance(560);
     expect(only(outcomes).status).toBe('unavailable');
@@ -95,7 +95,7 @@ describe('A hint', () => {
 
   it('is recorded when the queue of a link is full', () => {
     const network = withoutAntiEntropy();
-    network.refuse(between('n1', 'n3', 'replicate'));
+    network.isRefused = between('n1', 'n3', 'replicate');
     network.set('n1', 'k', 'v', 0);
     network.settle();
     expect(network.valueAt('n3', 'k', 0)).toBeUndefined();
@@ -110,7 +110,7 @@ describe('A hint', () => {
       const peer = network.node('n1').cluster.peerOf('n3')!;
       if (state === 'dead') peer.alive = false;
       else peer.suspect = true;
-      network.drop(about('n3'));
+      network.lost = about('n3');
       network.set('n1', 'k', 'v', 0);
       network.settle();
       expect(hintsOf(network).size).toBe(1);
@@ -123,13 +123,13 @@ describe('A hint', () => {
     network.set('n1', 'k', 'v', 0);
     network.settle();
     bringBack(network, 'n3');
-    network.drop(({ type }) => isSync(type) || type === 'hint');
+    network.lost = ({ type }) => isSync(type) || type === 'hint';
     network.advance(900);
     expect(network.sent.filter(ofType('hint'))).toHaveLength(1);
     network.advance(300);
     expect(network.sent.filter(ofType('hint'))).toHaveLength(2);
     network.cut('n1', 'n3');
-    network.drop(({ type }) => isSync(type));
+    network.lost = ({ type }) => isSync(type);
     network.heal('n1', 'n3');
     network.advance(100);
     expect(network.valueAt('n3', 'k', 0)).toBe('v');
@@ -141,12 +141,12 @@ describe('A hint', () => {
     network.kill('n3');
     for (const key of ['changed', 'removed']) network.set('n1', key, 'old', 0);
     bringBack(network, 'n3');
-    network.drop(({ type }) => isSync(type) || type === 'hint');
+    network.lost = ({ type }) => isSync(type) || type === 'hint';
     network.advance(100);
     network.plant('n1', 'changed', 'new', 0);
     const [{ store }, key] = [network.keyspace('n1', 0), Buffer.from('removed')];
     store.remove(slotOf(key), store.hashOf(key), key);
-    network.drop(({ type }) => isSync(type));
+    network.lost = ({ type }) => isSync(type);
     network.advance(1_200);
     expect(['changed', 'removed'].map(key => network.valueAt('n3', key, 0))).toEqual(['new', undefined]);
     expect(network.node('n1').engine.hintReplay.hasDeliverable).toBe(false);
@@ -158,7 +158,7 @@ describe('A hint', () => {
     const keys = Array.from({ length: 129 }, (_, i) => `k${i}`);
     for (const key of keys) network.set('n1', key, 'v', 0);
     bringBack(network, 'n3');
-    network.drop(({ type }) => isSync(type) || type === 'hinted');
+    network.lost = ({ type }) => isSync(type) || type === 'hinted';
     network.advance(11_000);
     expect(keys.filter(key => network.valueAt('n3', key, 0) !== 'v')).toEqual([]);
   });
@@ -289,10 +289,10 @@ describe('A hint', () => {
     for (const key of keys) network.set('n1', key, 'v', 0);
     bringBack(network, 'n3');
     let tries = 0;
-    network.refuse(({ type }) => type === 'hint' && ++tries > 0);
+    network.isRefused = ({ type }) => type === 'hint' && ++tries > 0;
     network.advance(100);
     expect([tries, hintsOf(network).size]).toEqual([5, 10]);
-    network.refuse(() => false);
+    network.isRefused = () => false;
     network.advance(100);
     expect(keys.filter(key => network.valueAt('n3', key, 0) !== 'v')).toEqual([]);
   });
@@ -349,7 +349,7 @@ describe('A hint that cannot be kept', () => {
     network.kill('n3');
     network.set('n1', 'old', '1', 0);
     network.advance(5_000);
-    network.drop(({ type }) => isSync(type) || type === 'hint');
+    network.lost = ({ type }) => isSync(type) || type === 'hint';
     bringBack(network, 'n3');
     network.advance(100);
     const keyspace = network.keyspace('n1', 0);
@@ -381,10 +381,10 @@ describe('A hint that cannot be kept', () => {
     network.kill('n3');
     network.set('n1', 'k', 'v', 0);
     bringBack(network, 'n3');
-    network.drop(({ type }) => isSync(type) || type === 'hinted');
+    network.lost = ({ type }) => isSync(type) || type === 'hinted';
     network.advance(100);
     const answer = network.sent.find(between('n3', 'n1', 'hinted'))!;
-    network.drop(({ type }) => isSync(type));
+    network.lost = ({ type }) => isSync(type);
     network.deliverAgain({ ...answer, from: 'n2' });
     expect(network.node('n1').counters.hintsReplayed).toBe(0);
     network.deliverAgain(answer);
@@ -393,11 +393,11 @@ describe('A hint that cannot be kept', () => {
 
   it('triggers an anti-entropy round as soon as its peer is reachable, even if the link never broke', () => {
     const network = new TestNetwork({ nodes: 3, hints: { maxBytes: 100 }, antiEntropy: NEVER_SYNC });
-    network.refuse(between('n1', 'n3', 'replicate'));
+    network.isRefused = between('n1', 'n3', 'replicate');
     network.set('n1', 'k', 'v', 0);
     network.settle();
     expect(network.node('n1').counters).toMatchObject({ hintsNoted: 0, hintsOverflowed: 1 });
-    network.refuse(() => false);
+    network.isRefused = () => false;
     network.advance(200);
     expect(network.valueAt('n3', 'k', 0)).toBe('v');
   });
@@ -453,7 +453,7 @@ describe('The journal of hints', () => {
     bringBack(network, 'n3');
     network.advance(100);
     // n3 has received both records but not flushed them when one is written again and cannot be sent.
-    network.refuse(between('n1', 'n3', 'replicate'));
+    network.isRefused = between('n1', 'n3', 'replicate');
     network.set('n1', 'b', 'new');
     network.node('n3').disk.follow();
     network.settle();

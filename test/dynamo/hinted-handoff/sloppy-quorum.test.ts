@@ -18,7 +18,7 @@ const NEVER_SYNC = { intervalMs: Number.MAX_SAFE_INTEGER, timeoutMs: 1 };
 function fiveNodes(options: Partial<ConstructorParameters<typeof TestNetwork>[0]> = {}) {
   const keyspaces = [QUORUM, SLOPPY];
   const network = new TestNetwork({ nodes: 5, keyspaces, antiEntropy: NEVER_SYNC, ...options });
-  network.drop(({ type }) => type.startsWith('sync'));
+  network.lost = ({ type }) => type.startsWith('sync');
   const replicas = network.replicasOf(KEY, DB) as [string, string, string];
   const slot = slotOf(Buffer.from(KEY));
   const fallbacks = network
@@ -132,7 +132,7 @@ describe('A write in a sloppy keyspace', () => {
     const { network, replicas } = fiveNodes();
     network.kill(replicas[1]);
     network.kill(replicas[2]);
-    network.drop(({ type, to }) => type === 'fallback' && to === fiveNodes().fallbacks[1]);
+    network.lost = ({ type, to }) => type === 'fallback' && to === fiveNodes().fallbacks[1];
     const outcomes = network.set(replicas[0], KEY, 'v', DB, 3);
     network.settle({ copies: 3 });
     expect(outcomes).toEqual([]);

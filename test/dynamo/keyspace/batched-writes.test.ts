@@ -58,7 +58,7 @@ describe('Writes of one event-loop iteration', () => {
 
   test('reach a replica at once by anti-entropy if its link refuses them', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.refuse(ofType('batchedWrites'));
+    network.isRefused = ofType('batchedWrites');
     network.inOneTurn(() => writeAll(network, EVENTUAL.db));
     network.settle();
     expect(lacking(network, 'n2')).toEqual(KEYS.slice(1));

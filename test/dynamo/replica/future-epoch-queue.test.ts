@@ -28,7 +28,7 @@ describe('A request of a later epoch', () => {
   it('to write is acknowledged as soon as this node adopts that epoch, and is not sent again', () => {
     const { network, key, stays, behind, catchUp } = oneBehind();
     // Of the new owners, only the one that is behind can acknowledge.
-    network.drop(between(stays[0], stays[1]));
+    network.lost = between(stays[0], stays[1]);
     const outcomes = network.set(stays[0], key, 'v');
     network.settle();
     expect([outcomes, network.valueAt(behind, key)]).toEqual([[], undefined]);
@@ -46,7 +46,7 @@ describe('A request of a later epoch', () => {
     network.set(stays[0], key, 'v');
     network.settle();
     network.adopt(advanced(merge), ahead);
-    network.drop(between(stays[0], stays[1]));
+    network.lost = between(stays[0], stays[1]);
     network.node(stays[0]).cluster.peerOf(stays[1])!.suspect = true;
     const outcomes = network.get(stays[0], key);
     network.settle();

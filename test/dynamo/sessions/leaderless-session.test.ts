@@ -171,7 +171,7 @@ describe('a session in database 0', () => {
     network.advance(20);
     // Only reads pass: n1 cannot rebuild or repair, and coordinates because its forwarded reads get no response.
     const passing = ['read', 'readReply'];
-    network.drop(({ type }) => !passing.includes(type));
+    network.lost = ({ type }) => !passing.includes(type);
     network.restartEmpty('n1');
     for (const key of keys) network.plant('n1', key, 'new', 0);
     const database = network.node('n1').engine.databases.get(0)!;

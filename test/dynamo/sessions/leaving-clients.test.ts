@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest';
 import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
-import type { Envelope } from '../../node/test-nodes.ts';
 import { CrdtNodes, plain } from '../../records/crdt/crdt-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL } from '../test-network.ts';
@@ -35,12 +34,11 @@ function leaveWhileWaiting(lines: readonly string[], awaited: number) {
   const node = nodes.node(first);
   const { usedBytes } = node.workingMemory;
   const client = resume(nodes, first, token);
-  const delayed: Envelope[] = [];
-  nodes.lost = envelope => envelope.bytes[0] === awaited && delayed.push(envelope) > 0;
+  nodes.hold(({ bytes }) => bytes[0] === awaited);
   expect(client.sendTogether(lines)).toBe(lines.length);
   nodes.settle();
   expect(client.session.isWaiting).toBe(true);
-  expect(delayed).not.toEqual([]);
+  expect(nodes.held).not.toEqual([]);
   node.clients.close(client.id);
   const expectEnd = (): void => {
     for (let ms = 0; ms < 3_000; ms += 20) {
@@ -49,16 +47,15 @@ function leaveWhileWaiting(lines: readonly string[], awaited: number) {
     }
     expect([client.session.isRunning, client.session.isWaiting]).toEqual([false, false]);
     expect(node.workingMemory.usedBytes).toBe(usedBytes);
-    nodes.lost = () => false;
+    nodes.hold(() => false);
   };
-  return { nodes, delayed, expectEnd, read: () => plain(resume(nodes, first, token).call('GET k')) };
+  return { nodes, expectEnd, read: () => plain(resume(nodes, first, token).call('GET k')) };
 }
 
 describe.each(WAITS)('A client leaves while %s', SLOW, (_, lines, awaited, increments) => {
   it('and its command ends once the responses arrive', () => {
-    const { nodes, delayed, expectEnd, read } = leaveWhileWaiting(lines, awaited);
-    nodes.lost = () => false;
-    nodes.resend(delayed);
+    const { nodes, expectEnd, read } = leaveWhileWaiting(lines, awaited);
+    nodes.release();
     expectEnd();
     expect(read()).toBe(`${10 + increments}`);
   });
@@ -75,13 +72,11 @@ it('A client leaves while its session is being compacted', SLOW, () => {
   const node = nodes.node('n5');
   const { usedBytes } = node.workingMemory;
   const client = nodes.client('n5');
-  const delayed: Envelope[] = [];
-  nodes.lost = envelope => envelope.bytes[0] === vectorReply && delayed.push(envelope) > 0;
-  for (const key of keysUpTo(2_000)) if (delayed.length === 0) client.call(`SET ${key} 1`);
-  expect(delayed).not.toEqual([]);
+  nodes.hold(({ bytes }) => bytes[0] === vectorReply);
+  for (const key of keysUpTo(2_000)) if (nodes.held.length === 0) client.call(`SET ${key} 1`);
+  expect(nodes.held).not.toEqual([]);
   node.clients.close(client.id);
-  nodes.lost = () => false;
-  nodes.resend(delayed);
+  nodes.release();
   nodes.advance(1_000);
   expect(node.workingMemory.usedBytes).toBe(usedBytes);
 });

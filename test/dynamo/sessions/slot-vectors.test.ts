@@ -251,9 +251,9 @@ describe('a replica', () => {
   function afterMissedWrite() {
     const nodes = new CrdtNodes();
     const writer = nodes.client('n1');
-    const held: Envelope[] = [];
-    const hold = (envelope: Envelope): boolean => envelope.to === 'n3' && held.push(envelope) > 0;
-    whileLosing(nodes, hold, () => writer.call('SET {s}a 1'));
+    nodes.hold(({ to, bytes }) => to === 'n3' && bytes[0] !== MessageType.control);
+    writer.call('SET {s}a 1');
+    nodes.hold(() => false);
     writer.call('SET {s}b 1');
     const bytesOfRead = (): number => {
       const token = whileLosing(
@@ -264,13 +264,12 @@ describe('a replica', () => {
       const reader = resume(nodes, 'n3', token);
       return nodes.bytesSentBy(() => expect(plain(reader.call('GET {s}b'))).toBe('1'));
     };
-    return { nodes, writer, held, bytesOfRead };
+    return { nodes, writer, bytesOfRead };
   }
 
   it('serves a session by itself once a write that was overtaken has arrived', () => {
-    const { nodes, held, bytesOfRead } = afterMissedWrite();
-    nodes.resend(held);
-    nodes.settle();
+    const { nodes, bytesOfRead } = afterMissedWrite();
+    nodes.release();
     expect(bytesOfRead()).toBe(0);
   });
 

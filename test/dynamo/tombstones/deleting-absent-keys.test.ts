@@ -62,7 +62,7 @@ describe('A DEL that finds nothing', () => {
     () => {
       const { network, merge } = joining();
       const { key, stays, comeBack } = changedWithout(network, merge);
-      network.drop(ofType('syncOpen'));
+      network.lost = ofType('syncOpen');
       comeBack();
       expect(leftByDel(network, stays[0], 'another')).toBeNull();
       network.advance(30_000);

@@ -54,7 +54,7 @@ function neighbours(network: TestNetwork): readonly [string, string] {
 
 /** An EXPIRE that every replica has stored, but whose acknowledgements are lost: its coordinator keeps sending it. */
 function undecidedExpire(network: TestNetwork, name: string, key: string): CopiedOutcome[] {
-  network.drop(message => message.type === 'replicated' && message.to === name);
+  network.lost = message => message.type === 'replicated' && message.to === name;
   const atMs = network.node(name).engine.context.clock.wallMs() + 3_600_000;
   const outcomes = network.write(name, key, { kind: 'expire', atMs, condition: 'always' });
   network.settle();
@@ -130,11 +130,11 @@ describe('A tombstone', () => {
 
   it('waits for a member that does not respond to the barrier', () => {
     const network = deleted();
-    network.drop(message => message.type === 'barrierReply' && message.from === 'n2');
+    network.lost = message => message.type === 'barrierReply' && message.from === 'n2';
     network.advance(2 * ROUND_MS);
     expect(held(network)).not.toContain('old');
     expect(held(network)).toEqual([null, null, null]);
-    network.drop(() => false);
+    network.lost = () => false;
     network.advance(2 * ROUND_MS);
     expect(held(network)).toEqual([undefined, undefined, undefined]);
   });
@@ -159,7 +159,7 @@ describe('A tombstone', () => {
     const network = new TestNetwork({ nodes: 3, limits: { requestTimeoutMs: 60_000 }, ...NO_SYNC });
     const [first, second, third] = network.replicasOf('k');
     // Every response to the older write is lost, so its coordinator keeps sending it.
-    network.drop(message => message.type === 'replicated' && message.to === third);
+    network.lost = message => message.type === 'replicated' && message.to === third;
     network.set(third!, 'k', 'old');
     network.settle();
     network.del(first!, 'k');
@@ -211,13 +211,13 @@ describe('A tombstone', () => {
     const network = deleted({});
     const [, second, third] = network.replicasOf('k');
     // The second replica removes the tombstone and then loses its memory. The request to the third is lost.
-    network.drop(message => message.to === third && isStep(message, 'remove'));
+    network.lost = message => message.to === third && isStep(message, 'remove');
     network.advance(ROUND_MS);
     expect(network.valueAt(second!, 'k')).toBeUndefined();
     expect(network.valueAt(third!, 'k')).toBeNull();
     network.kill(second!);
     network.restartEmpty(second!);
-    network.drop(() => false);
+    network.lost = () => false;
     network.advance(3 * ROUND_MS);
     expect(held(network)).toEqual([undefined, undefined, undefined]);
   });
@@ -225,7 +225,7 @@ describe('A tombstone', () => {
   it('that one replica has collected is refused there, and its sender removes it, too', () => {
     const network = deleted({});
     const [first, , third] = network.replicasOf('k');
-    network.drop(message => message.to === third && isStep(message, 'remove'));
+    network.lost = message => message.to === third && isStep(message, 'remove');
     network.advance(2 * ROUND_MS);
     const refused = [first!, network.replicasOf('k')[1]!].map(name => network.node(name).counters.tombstonesRefused);
     expect(Math.max(...refused)).toBe(1);
@@ -235,7 +235,7 @@ describe('A tombstone', () => {
   it('that was forgotten as collected comes back as a tombstone, and is collected again', () => {
     const network = deleted({});
     const [first, second, third] = network.replicasOf('k');
-    network.drop(message => message.type === 'collected' || (message.to === third && isStep(message, 'remove')));
+    network.lost = message => message.type === 'collected' || (message.to === third && isStep(message, 'remove'));
     network.advance(COLLECTOR.intervalMs + 200);
     for (const name of [first!, second!]) {
       const { collected } = network.keyspace(name);
@@ -243,7 +243,7 @@ describe('A tombstone', () => {
       for (let hash = 0; hash < COLLECTED_REMEMBERED; hash++) collected.add(0, hash, other);
       expect(collected.size).toBe(COLLECTED_REMEMBERED);
     }
-    network.drop(() => false);
+    network.lost = () => false;
     network.advance(3 * ROUND_MS);
     expect(held(network)).toEqual([undefined, undefined, undefined]);
   });

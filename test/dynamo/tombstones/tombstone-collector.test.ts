@@ -27,7 +27,7 @@ function collecting(nodes = 3) {
 describe('The collector of tombstones', () => {
   it('queries both other replicas in each round, retries every second, and gives up after 30 s', () => {
     const { network, counters, askedAfter, untilDueMs } = collecting();
-    network.drop(ofType('collectReply'));
+    network.lost = ofType('collectReply');
     expect([untilDueMs - 1, 1].map(askedAfter)).toEqual([0, 2]);
     expect([999, 1, 999, 1].map(askedAfter)).toEqual([0, 2, 0, 2]);
     expect([askedAfter(7_999), counters.tombstonesProposed]).toEqual([2, 1]);
@@ -40,7 +40,7 @@ describe('The collector of tombstones', () => {
     const { network, first, askedAfter, untilDueMs } = collecting(4);
     const [, second] = network.replicasOf('k') as [string, string];
     const [outsider] = network.othersThan('k') as [string];
-    network.drop(ofType('collectReply'));
+    network.lost = ofType('collectReply');
     expect(askedAfter(untilDueMs)).toBe(2);
     const breakLink = (name: string) => {
       network.cut(first, name);

@@ -134,13 +134,11 @@ describe('A cluster-wide query', () => {
   it('includes a busy node that is suspected to be dead', () => {
     const nodes = three();
     const [asking] = clientsAt(nodes, 'n1', 'n2', 'n3');
-    const late: Buffer[] = [];
-    nodes.lost = ({ to, bytes }) => to === 'n3' && late.push(bytes) > 0;
+    nodes.hold(({ to }) => to === 'n3');
     nodes.nodes.get('n1')!.cluster!.peerOf('n3')!.suspect = true;
     expect(asking!.run('CLIENT LIST')).toBe('');
     nodes.advance(200);
-    for (const bytes of late) nodes.nodes.get('n3')!.receive('n1', bytes);
-    nodes.settle();
+    nodes.releaseSome();
     expect(idsIn(asking!.output())).toEqual(['id=1', 'id=2', 'id=3']);
   });
 

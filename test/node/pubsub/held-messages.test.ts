@@ -19,7 +19,7 @@ import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { Client } from '../linked-nodes.ts';
 import { RegionNodes } from '../region-nodes.ts';
-import { asRelease080, type Envelope, type Nodes } from '../test-nodes.ts';
+import { asRelease080, type Nodes } from '../test-nodes.ts';
 
 const { replicate, batchedWrites, relay, hint, syncRoot, mirror, countedPublish } = MessageType;
 const CARRY_WRITES: readonly number[] = [replicate, batchedWrites, relay, hint, syncRoot, mirror];
@@ -41,18 +41,8 @@ function ownersOf(nodes: Nodes, viewer: string, key: string): readonly string[] 
 }
 
 /** Keeps writes from reaching these nodes. @returns the function that lets them arrive. */
-function delayWritesTo(nodes: Nodes, ...names: readonly string[]): () => void {
-  const { lost } = nodes;
-  const delayed: Envelope[] = [];
-  nodes.lost = envelope =>
-    names.includes(envelope.to) && CARRY_WRITES.includes(envelope.bytes[0]!)
-      ? delayed.push(envelope) > 0
-      : lost(envelope);
-  return () => {
-    nodes.lost = lost;
-    nodes.resend(delayed);
-    nodes.settle();
-  };
+function delayWritesTo(nodes: Nodes, ...names: readonly string[]): void {
+  nodes.hold(({ to, bytes }) => names.includes(to) && CARRY_WRITES.includes(bytes[0]!));
 }
 
 function clientOf(nodes: Nodes, name: string, ...lines: readonly string[]): Client {
@@ -67,12 +57,11 @@ function clientOf(nodes: Nodes, name: string, ...lines: readonly string[]): Clie
  */
 function readAfterMessage(
   nodes: Nodes,
-  release: () => void,
   [publisher, lines]: readonly [Client, readonly string[]],
   [subscriber, reader]: readonly [Client, Client],
 ): string {
   for (let ms = 0, begun = 0; ms < 900; ms += 20) {
-    if (ms === 300) release();
+    if (ms === 300) nodes.release();
     begun += publisher.sendTogether(lines.slice(begun));
     nodes.settle();
     publisher.session.resume();
@@ -118,7 +107,8 @@ function readAtOwner(db: number, announcement: string, hasPublished = false): st
   const publisher = nodes.at(second, db);
   if (hasPublished) publisher.pipeline(['SET k old', 'PUBLISH c earlier']);
   clients[0].received();
-  return readAfterMessage(nodes, delayWritesTo(nodes, third), [publisher, lines], clients);
+  delayWritesTo(nodes, third);
+  return readAfterMessage(nodes, [publisher, lines], clients);
 }
 
 /** The subscriber's node forwards reads. The publisher's owns the key neither, and may be the same. */
@@ -133,12 +123,8 @@ function readAtOtherNode(subscription: readonly string[], lines: readonly string
     const isForward = [MessageType.forward, MessageType.sessionForward].includes(envelope.bytes[0] as 5);
     return (isForward && isRead && envelope.to === first) || lost(envelope);
   };
-  return readAfterMessage(
-    nodes,
-    delayWritesTo(nodes, second, third),
-    [nodes.client(isPublisherHere ? here : there), lines],
-    clients,
-  );
+  delayWritesTo(nodes, second, third);
+  return readAfterMessage(nodes, [nodes.client(isPublisherHere ? here : there), lines], clients);
 }
 
 const TRACKING = ['HELLO 3', 'CLIENT TRACKING ON BCAST'];
@@ -154,7 +140,7 @@ function readInOtherRegion(db: number): string {
   nodes.roundTripMs = 40;
   const { lost } = nodes;
   nodes.lost = envelope => (envelope.from === relayName && envelope.bytes[0] !== 0) || lost(envelope);
-  return readAfterMessage(nodes, () => {}, [publisher, SET_AND_PUBLISH], clients);
+  return readAfterMessage(nodes, [publisher, SET_AND_PUBLISH], clients);
 }
 
 describe('A subscriber reads the announced write through its node', SLOW, () => {
@@ -199,10 +185,10 @@ describe('A subscriber reads the announced write through its node', SLOW, () => 
   it.each([0, 2])('if the publisher has only the token of the write, in database %d', db => {
     const { nodes, first, second, third } = withRoles();
     const clients = [nodes.client(third, 'SUBSCRIBE c'), nodes.at(third, db)] as const;
-    const release = delayWritesTo(nodes, third);
+    delayWritesTo(nodes, third);
     const token = tokenOf(nodes.client(first, `SELECT ${db}`, 'SET k new'));
     const lines = [`COTERIE SESSION ${token}`, 'PUBLISH c m'];
-    expect(readAfterMessage(nodes, release, [nodes.client(second), lines], clients)).toBe('new');
+    expect(readAfterMessage(nodes, [nodes.client(second), lines], clients)).toBe('new');
   });
 
   it('if thousands of other writes have followed it since the last message', () => {
@@ -210,13 +196,13 @@ describe('A subscriber reads the announced write through its node', SLOW, () => 
     const clients = [nodes.client(third, 'SUBSCRIBE c'), nodes.client(third)] as const;
     const publisher = nodes.client(first, 'SET k old', 'PUBLISH c m');
     clients[0].received();
-    const release = delayWritesTo(nodes, third);
+    delayWritesTo(nodes, third);
     publisher.call('SET k new');
     for (let i = 0; i < 3_000; i++) publisher.call('GET {unwritten}');
     publisher.send('PUBLISH c m');
     nodes.advance(60);
     expect(clients[0].received()).toBe('');
-    release();
+    nodes.release();
     expect(plain(clients[0].received())).toBe('message c m');
   });
 });
@@ -257,21 +243,21 @@ function withHeldMessage() {
   const { nodes, first, third } = withRoles();
   const { usedBytes } = nodes.node(third).workingMemory;
   const subscriber = nodes.client(third, 'SUBSCRIBE c');
-  const release = delayWritesTo(nodes, third);
+  delayWritesTo(nodes, third);
   const publisher = nodes.client(first, 'SET k new');
   publisher.send('PUBLISH c 1');
   nodes.settle();
   const payloads = (): string => plain(subscriber.received()).replaceAll('message c ', '');
-  return { nodes, first, third, subscriber, publisher, release, payloads, usedBytes };
+  return { nodes, first, third, subscriber, publisher, payloads, usedBytes };
 }
 
 describe('A held message', SLOW, () => {
   it('keeps the later ones of its publisher behind it, and is delivered and counted as soon as the write arrives', () => {
-    const { nodes, publisher, release, payloads } = withHeldMessage();
+    const { nodes, publisher, payloads } = withHeldMessage();
     publisher.sendTogether(['PUBLISH c 2', 'PUBLISH c 3']);
     nodes.advance(800);
     expect([payloads(), publisher.received()]).toEqual(['', '']);
-    release();
+    nodes.release();
     expect([payloads(), publisher.received()]).toEqual(['1 2 3', ':1 :1 :1']);
   });
 
@@ -313,21 +299,21 @@ describe('A held message', SLOW, () => {
   });
 
   it('outlives its publisher, and leaves nothing behind if its subscriber goes', () => {
-    const { nodes, first, third, subscriber, publisher, release, usedBytes } = withHeldMessage();
+    const { nodes, first, third, subscriber, publisher, usedBytes } = withHeldMessage();
     const staying = nodes.client(third, 'SUBSCRIBE c');
     nodes.node(first).clients.close(publisher.id);
     nodes.node(third).clients.close(subscriber.id);
-    release();
+    nodes.release();
     expect(plain(staying.received())).toBe('message c 1');
     nodes.node(third).clients.close(staying.id);
     expect(nodes.node(third).workingMemory.usedBytes).toBe(usedBytes);
   });
 
   it('is delivered before its node closes its clients, which later messages do not put off', () => {
-    const { nodes, first, third, publisher, release, payloads } = withHeldMessage();
+    const { nodes, first, third, publisher, payloads } = withHeldMessage();
     expect(nodes.node(third).stopDelivering()).toBe(true);
     nodes.advance(20);
-    release();
+    nodes.release();
     expect([payloads(), publisher.received()]).toEqual(['1', ':1']);
 
     delayWritesTo(nodes, third);
@@ -384,14 +370,13 @@ describe("While another connection's event is held, a subscriber gets in order",
     const { nodes, first, second, third } = withRoles(new CrdtNodes(3, { keyspaces }));
     const subscriber = nodes.client(third, 'CONFIG SET notify-keyspace-events KA', 'PSUBSCRIBE __key*');
     const other = keysUpTo(100).find(key => ownersOf(nodes, first, key)[0] === second)!;
-    const release = delayWritesTo(nodes, third);
+    delayWritesTo(nodes, third);
     nodes.client(second, `SET ${other} 1`);
-    const { lost } = nodes;
-    nodes.lost = envelope => envelope.from === second && lost(envelope);
+    nodes.hold(({ from, to, bytes }) => from === second && to === third && CARRY_WRITES.includes(bytes[0]!));
     const client = nodes.client(second, ...lines.slice(0, -1));
     client.send(lines.at(-1)!);
     nodes.advance(60);
-    release();
+    nodes.release();
     const events = plain(subscriber.received()).matchAll(/:\{k\}h (\w+)/g);
     expect(Array.from(events, ([, event]) => event).join(' ')).toBe(expected);
   });

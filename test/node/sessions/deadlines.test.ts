@@ -3,7 +3,6 @@ import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
 import { EVENTUAL, MIRROR, QUORUM } from '../../dynamo/test-network.ts';
 import { groupSeenBy, STRONG } from '../../strong/strong-nodes.ts';
 import { LinkedNodes } from '../linked-nodes.ts';
-import type { Envelope } from '../test-nodes.ts';
 
 const LATE = '-UNAVAILABLE the deadline of this write has passed';
 const KEYSPACES = [EVENTUAL, { ...QUORUM, coordinator: 'first' }, MIRROR, STRONG] as const;
@@ -62,13 +61,12 @@ describe('COTERIE DEADLINE', () => {
       const first =
         db === 3 ? groupSeenBy(nodes, 'n1').leader : /n\d/.exec(nodes.client('n1').call('COTERIE RING k'))![0];
       const client = withDeadline(nodes, first === 'n1' ? 'n2' : 'n1', db, inMs);
-      const held: Envelope[] = [];
-      nodes.lost = each => each.bytes[0] !== MessageType.control && each.bytes.includes('late') && held.push(each) > 0;
+      nodes.hold(({ bytes }) => bytes[0] !== MessageType.control && bytes.includes('late'));
       client.sendTogether(lines);
       nodes.advance(200);
-      nodes.lost = () => false;
+      nodes.hold(() => false);
       const other = nodes.client('n3', `SELECT ${db}`, 'SET k newer');
-      for (const { from, to, bytes } of held) nodes.node(to).receive(from, bytes);
+      nodes.release();
       nodes.advance(200);
       return other.call('GET k');
     }

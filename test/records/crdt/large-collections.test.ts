@@ -258,8 +258,6 @@ describe('a large sorted set whose owner has lost its data', () => {
     restart(nodes, owners[position]!);
     nodes.advance(3_000);
     // So that the third owner is asked too.
-    const late: Parameters<typeof nodes.lost>[0][] = [];
-    const { lost } = nodes;
     const comparisons = vi.spyOn(RangeComparisons.prototype, 'find');
     for (const [i, name] of owners.entries()) {
       const client = nodes.at(name, 1);
@@ -267,15 +265,10 @@ describe('a large sorted set whose owner has lost its data', () => {
         [`ZINCRBY z ${2 * SIZE} m${i}`, String(2 * SIZE + i)],
         ['ZRANGE z 0 0 REV', `m${i}`],
       ] as const) {
-        nodes.lost = envelope =>
-          lost(envelope) ||
-          (envelope.bytes[0] === MessageType.readReply &&
-            envelope.from !== owners[position] &&
-            late.push(envelope) > 0);
+        nodes.hold(({ from, bytes }) => bytes[0] === MessageType.readReply && from !== owners[position]);
         client.send(line);
         nodes.advance(120);
-        nodes.lost = lost;
-        for (const { from, to, bytes } of late.splice(0)) nodes.node(to).receive(from, bytes);
+        nodes.release();
         nodes.advance(120);
         expect(plain(client.received())).toBe(reply);
       }
@@ -297,14 +290,10 @@ describe('a large sorted set whose owner has lost its data', () => {
     const comparisons = vi.spyOn(RangeComparisons.prototype, 'find');
     nodes.lost = ({ bytes }) => lost.includes(bytes[0]!);
     client.call('ZADD z -1 new');
-    const late: Parameters<typeof nodes.lost>[0][] = [];
-    nodes.lost = envelope =>
-      lost.includes(envelope.bytes[0]!) ||
-      (envelope.bytes[0] === MessageType.readReply && envelope.from === first && late.push(envelope) > 0);
+    nodes.hold(({ from, bytes }) => bytes[0] === MessageType.readReply && from === first);
     client.send('ZRANGE z 0 0');
     nodes.advance(60);
-    nodes.lost = ({ bytes }) => lost.includes(bytes[0]!);
-    for (const { from, to, bytes } of late) nodes.node(to).receive(from, bytes);
+    nodes.release();
     nodes.advance(100);
     expect(plain(client.received())).toBe('new');
     expect(comparisons.mock.calls.flatMap(([, , compared]) => compared.map(({ name }) => name))).toEqual([first]);

@@ -148,14 +148,12 @@ describe('the coordinator of a forwarded command', () => {
       nodes.client('n1', 'SELECT 1', `ZADD ${KEYS[0]} ${members}`);
       const client = nodes.at(nonReplicaIn(nodes, 1), 1);
       // The replicas take longer than `request-timeout`, but not longer than their coordinator allows.
-      const held: Parameters<typeof nodes.lost>[0][] = [];
       const acknowledgements: readonly number[] = [MessageType.replicated, MessageType.batchedWrites];
-      nodes.lost = envelope => acknowledgements.includes(envelope.bytes[0]!) && held.push(envelope) > 0;
+      nodes.hold(({ bytes }) => acknowledgements.includes(bytes[0]!));
       client.send(line.replace('KEY', KEYS[0]!));
       nodes.advance(800);
       expect(client.received()).toBe('');
-      nodes.lost = () => false;
-      for (const { from, to, bytes } of held) nodes.nodes.get(to)!.receive(from, bytes);
+      nodes.release();
       nodes.advance(100);
       expect(client.received()).toMatch(/^(:1|:5000|\+OK)$/);
     },

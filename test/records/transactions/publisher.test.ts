@@ -13,17 +13,7 @@ function setUp(db: number) {
   const nodes = defaultNodes();
   const [first, second, third] = ownersOf(nodes, db, 'k') as [string, string, string];
   const subscriber = nodes.client(third, 'SUBSCRIBE news');
-  /** Holds back the matching messages. @returns a function that delivers them. */
-  const hold = (matches: typeof nodes.lost): (() => void) => {
-    const held: Parameters<typeof matches>[0][] = [];
-    nodes.lost = envelope => matches(envelope) && held.push(envelope) > 0;
-    return () => {
-      nodes.lost = () => false;
-      nodes.resend(held);
-      nodes.advance(100);
-    };
-  };
-  return { nodes, first, second, third, subscriber, hold };
+  return { nodes, first, second, third, subscriber };
 }
 
 describe.each([0, 1])('the messages of scripts in database %i', db => {
@@ -44,16 +34,17 @@ describe.each([0, 1])('the messages of scripts in database %i', db => {
     ['a script without keys', [scriptOf(['PUBLISH news m2'], [])]],
     ['a strong keyspace', ['SELECT 3', scriptOf(['PUBLISH news m2'], ['other'])]],
   ])('are not overtaken by the next of their connection, from %s', (_, next) => {
-    const { nodes, first, second, subscriber, hold } = setUp(db);
+    const { nodes, first, second, subscriber } = setUp(db);
     const client = nodes.at(second, db);
-    const deliver = hold(({ from, bytes }) => from === first && bytes.includes('newsm1'));
+    nodes.hold(({ from, bytes }) => from === first && bytes.includes('newsm1'));
     let lines = [COUNT, ...next];
     for (let turn = 0; turn < 10; turn++) {
       lines = lines.slice(client.sendTogether(lines));
       nodes.advance(20);
     }
     expect(heardBy(subscriber)).toBe('');
-    deliver();
+    nodes.release();
+    nodes.advance(100);
     client.pipeline(lines);
     expect(heardBy(subscriber)).toBe('1 2');
   });
@@ -69,14 +60,15 @@ describe.each([0, 1])('the messages of scripts in database %i', db => {
 });
 
 it('a script that changes nothing publishes after an earlier one that waits for its replicas', () => {
-  const { nodes, first, subscriber, hold } = setUp(1);
+  const { nodes, first, subscriber } = setUp(1);
   const [writer, reader] = [nodes.at(first, 1), nodes.at(first, 1)];
   for (const client of [writer, reader]) client.call('COTERIE CONSISTENCY READ ONE');
-  const deliver = hold(({ to, bytes }) => to === first && !PubSub.receives(bytes));
+  nodes.hold(({ to, bytes }) => to === first && !PubSub.receives(bytes));
   writer.send(COUNT);
   nodes.settle();
   reader.send(`EVAL "redis.call('publish', 'news', 'm' .. redis.call('get', KEYS[1]) + 1)" 1 k`);
   nodes.settle();
-  deliver();
+  nodes.release();
+  nodes.advance(100);
   expect(heardBy(subscriber)).toBe('1 2');
 });
