@@ -3,8 +3,10 @@ import { redisFacts } from '../../scripts/write-redis-facts.ts';
 import { createCommandTable } from '../../src/commands/all-commands.ts';
 import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
 import { elements, textOf } from '../compatibility/replies.ts';
+import { EVENTUAL } from '../dynamo/test-network.ts';
+import { Client } from '../node/linked-nodes.ts';
+import { Nodes } from '../node/test-nodes.ts';
 import { readFile } from '../support/read-file.ts';
-import { FakeSession } from './fake-session.ts';
 import { GROUPS, LONG } from './redis-lines.ts';
 import { hasRedis72, RedisProcess } from './redis-process.ts';
 import { factsIn } from './reply-facts.ts';
@@ -16,13 +18,12 @@ function argumentsOf(line: string): Buffer[] {
   return splitInlineArguments(Buffer.from(whole)) as Buffer[];
 }
 
-/** A session of this node with the same connection id as the connection to Redis. */
-function sessionLike(redisId: number): FakeSession {
-  const session = new FakeSession();
-  session.connection.id = redisId;
-  session.server.wallMs = () => Date.now();
-  session.server.settingsShown = new Map(Object.entries(SETTINGS));
-  return session;
+/** A client of a new node with the same connection id as the connection to Redis. */
+function clientLike(redisId: number): Client {
+  const keyspaces = [0, 1, 15].map(db => ({ ...EVENTUAL, db, name: `db${db}` }));
+  const nodes = new Nodes({ keyspaces, zone: 'default', settings: new Map(Object.entries(SETTINGS)) });
+  nodes.onWallClock = () => nodes.wallOffsetsMs.set('n1', Date.now() - 1_800_000_000_000 - nodes.nowMs);
+  return new Client(nodes.bootstrap(1, 100), 'n1', { id: redisId });
 }
 
 /** The summaries in a reply to `COMMAND DOCS` in RESP2, also those of subcommands. */
@@ -58,7 +59,7 @@ describe.runIf(hasRedis72())('a session replies like Redis 7.2', () => {
 
   for (const protocol of ['2', '3']) {
     it.each(Object.entries(GROUPS))(`in RESP${protocol} %s`, async (_, lines) => {
-      const ours = sessionLike(redisId);
+      const ours = clientLike(redisId);
       for (const line of ['RESET', 'FLUSHALL', `HELLO ${protocol}`]) await redis.run(argumentsOf(line));
       ours.run('HELLO', protocol);
       for (const line of lines) {

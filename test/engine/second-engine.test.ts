@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LeaderlessEngine } from '../../src/dynamo/leaderless-engine.ts';
 import type { KeyspacePolicy } from '../../src/engine-host/policy.ts';
+import type { EngineFactory } from '../../src/node/member/make-engines.ts';
 import { EVENTUAL } from '../dynamo/test-network.ts';
 import { client, Nodes } from '../node/test-nodes.ts';
 import { MapEngine } from './map-engine.ts';
@@ -11,14 +12,13 @@ describe('A node whose database 2 has another engine', () => {
   let ask: (...lines: string[]) => string;
 
   beforeEach(() => {
-    const nodes = new Nodes();
-    const options = { keyspaces: [EVENTUAL, MAP], alone: true, expectNodes: 1 };
-    const node = nodes.add('n1', options, {}, (options, host, counters) => [
+    const engines: EngineFactory = (options, host, counters) => [
       new LeaderlessEngine({ ...options, keyspaces: [EVENTUAL] }, host, counters),
       new MapEngine([MAP], host),
-    ]);
-    nodes.advance(1_000);
-    const { execute, output } = client(node);
+    ];
+    const { execute, output } = client(
+      new Nodes({ keyspaces: [EVENTUAL, MAP], engines }).bootstrap(1, 1_000).node('n1'),
+    );
     ask = (...lines) => {
       for (const line of lines) expect(execute(line)).toBe(true);
       return output();

@@ -7,7 +7,7 @@ import type { NodeOptions } from '../../src/node/options/node-options.ts';
 import { END_OF_KEYS } from '../../src/storage/operations/key-page.ts';
 import { EVENTUAL, MIRROR } from '../dynamo/test-network.ts';
 import { LinkedNodes } from '../node/linked-nodes.ts';
-import { client, type Envelope, linkAll, type Nodes, three } from '../node/test-nodes.ts';
+import { client, type Envelope, type Nodes, three } from '../node/test-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { asker, DELTA, databaseOf, keyspaceOf, PULL, without } from './mirror-nodes.ts';
 
@@ -260,7 +260,7 @@ describe('A mirror keyspace of three nodes', () => {
     nodes.kill('n3');
     nodes.advance(1_000);
     nodes.add('n3', WITH_MIRROR);
-    linkAll(nodes);
+    nodes.linkAll();
     const isOfMirror = ({ bytes }: { bytes: Buffer }) => bytes[0] === MessageType.mirror;
     nodes.lost = isOfMirror;
     nodes.advance(1_000);
@@ -350,7 +350,7 @@ describe('A node on disk', () => {
     nodes.lost = () => false;
     nodes.advance(1_000);
     nodes.add('n1', onDisk);
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(3_000);
     expect(asker(nodes, 'n1')('GET new', 'GET old')).toBe('$1\r\nv\r\n$-1\r\n');
     expect(asker(nodes, 'n3')('GET new', 'GET old')).toBe('$1\r\nv\r\n$-1\r\n');
@@ -372,7 +372,7 @@ describe('A node of a mirror keyspace', () => {
     for (const name of ['n1', 'n2']) nodes.nodes.get(name)!.linkDown('n3');
     nodes.lost = ({ bytes }) => bytes[0] === MessageType.mirror;
     const n3 = nodes.add('n3', WITH_MIRROR);
-    linkAll(nodes);
+    nodes.linkAll();
     for (let turns = 0; turns < 400; turns++) {
       nodes.advance(20);
       if (n3.cluster !== undefined) for (const { from, bytes } of late) n3.receive(from, bytes);
@@ -537,7 +537,7 @@ describe('What a node of a mirror keyspace knows of others', SLOW, () => {
     for (const node of nodes.nodes.values()) node.linkDown(name);
     nodes.advance(1_000);
     nodes.add(name, options);
-    linkAll(nodes);
+    nodes.linkAll();
   }
 
   it('does not include what it has written since it got all keys from them', () => {

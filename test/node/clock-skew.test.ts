@@ -267,10 +267,7 @@ describe('Clocks of a large, quiet cluster that are all set back together', () =
 
   /** The clocks are set back after writes that only the three replicas of each key know. The last was to `key2`. */
   function setBack(): Nodes {
-    const nodes = new Nodes();
-    for (const name of NAMES) nodes.add(name, CHANGES);
-    for (const [i, name] of NAMES.entries()) for (const other of NAMES.slice(i + 1)) nodes.link(name, other);
-    nodes.advance(8_000);
+    const nodes = new Nodes(CHANGES).bootstrap(3, 8_000);
     for (let i = 0; i < 3; i++) {
       nodes.advance(10_000);
       expect(run(nodes, 'n1', 'SELECT 1', `SET key${i} before`)).toBe('+OK\r\n+OK\r\n');

@@ -58,11 +58,7 @@ const spaces = new WeakMap<object, TestSpace>();
 
 class SmallNodes extends LinkedNodes {
   constructor(count: number, ...dbs: readonly number[]) {
-    super(
-      { keyspaces: KEYSPACES.filter(({ db }) => db === 0 || dbs.includes(db)), alone: count === 1 },
-      undefined,
-      count,
-    );
+    super({ keyspaces: KEYSPACES.filter(({ db }) => db === 0 || dbs.includes(db)) }, undefined, count);
   }
 
   override diskOf(name: string): Disk {

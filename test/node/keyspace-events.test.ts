@@ -5,16 +5,13 @@ import { EVENTUAL, MIRROR, QUORUM } from '../dynamo/test-network.ts';
 import { groupSeenBy, ON_DISK, STRONG } from '../strong/strong-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
-import { client, linkAll, Nodes } from './test-nodes.ts';
+import { client, Nodes } from './test-nodes.ts';
 
 const KEYSPACES = [EVENTUAL, QUORUM, MIRROR, STRONG];
 
 /** Three nodes with a client on each. */
 function cluster() {
-  const nodes = new Nodes();
-  for (const name of ['n1', 'n2', 'n3']) nodes.add(name, { keyspaces: KEYSPACES });
-  linkAll(nodes);
-  nodes.advance(3_000);
+  const nodes = new Nodes({ keyspaces: KEYSPACES }).bootstrap();
   const ask = (node: Node, ...lines: readonly string[]): string => {
     const { execute, output } = client(node, 7);
     for (const line of lines) {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { NodeOptions } from '../../src/node/options/node-options.ts';
 import { EVENTUAL, QUORUM } from '../dynamo/test-network.ts';
 import { SLOW } from '../support/long.ts';
-import { client, linkAll, Nodes, three } from './test-nodes.ts';
+import { client, Nodes, three } from './test-nodes.ts';
 
 const OTHERS = [
   ['lacks a keyspace of the others', [EVENTUAL]],
@@ -79,7 +79,7 @@ describe('A node that', () => {
       nodes.add('n3', { keyspaces: [EVENTUAL] }, { disk: nodes.diskOf('n3') });
       for (const name of ['n1', 'n2']) nodes.add(name, { keyspaces });
       nodes.advance(20);
-      linkAll(nodes);
+      nodes.linkAll();
       nodes.advance(30_000);
       const rebuilding = () => ['n1', 'n2'].map(name => nodes.nodes.get(name)!.cluster!.rebuildingSlots);
       expect(rebuilding()).toEqual([16_384, 16_384]);
@@ -103,7 +103,7 @@ describe('A node that', () => {
     nodes.add('n1');
     nodes.add('n2');
     nodes.add('n3', { keyspaces });
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(15_000);
     expect([...nodes.nodes.values()].map(({ cluster }) => cluster)).toEqual([undefined, undefined, undefined]);
     const logged = 'cannot bootstrap a cluster with a node that has other keyspaces: give all nodes the same ones';
@@ -118,7 +118,7 @@ describe('A node that', () => {
     const nodes = new Nodes();
     nodes.add('n1', { expectNodes: 2, keyspaces: [EVENTUAL] });
     for (const name of ['n2', 'n3']) nodes.add(name, { expectNodes: 2 });
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(5_000);
     expect(nodes.nodes.get('n2')!.cluster?.topology.members.map(({ name }) => name)).toEqual(['n2', 'n3']);
     expect(nodes.logged).toContain('n1: rejected by the cluster');

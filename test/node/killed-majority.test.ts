@@ -3,7 +3,7 @@ import type { NodeOptions } from '../../src/node/options/node-options.ts';
 import { QUORUM } from '../dynamo/test-network.ts';
 import { SLOW } from '../support/long.ts';
 import { run, storeOf } from './nodes-with-disks.ts';
-import { linkAll, type Nodes, STORE, three } from './test-nodes.ts';
+import { type Nodes, STORE, three } from './test-nodes.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 /** Longer than an unreachable member counts as alive. */
@@ -54,7 +54,7 @@ describe.each([
     expect(answers(nodes)).toEqual(['-UNAVAILABLE', '-UNAVAILABLE']);
     nodes.add('n3', withDisks('batched'));
     nodes.advance(20);
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(3_000);
     expect(answers(nodes)).toEqual(['old', 'old']);
   });
@@ -100,7 +100,7 @@ describe('When two of three nodes are killed and return while the third is parti
     const nodes = withWriteOnThird('batched');
     expect(answers(nodes)).toEqual(['-UNAVAILABLE', '-UNAVAILABLE']);
     nodes.lost = () => false;
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(3_000);
     expect(NAMES.map(name => storeOf(nodes.nodes.get(name)!).rebuild.slotsLeft)).toEqual([0, 0, 0]);
     expect(answers(nodes)).toEqual(['new', 'new']);

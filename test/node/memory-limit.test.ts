@@ -4,17 +4,16 @@ import { EVENTUAL, MIRROR, QUORUM } from '../dynamo/test-network.ts';
 import { SLOW } from '../support/long.ts';
 import { executeAlone } from './execute-alone.ts';
 import { LinkedNodes } from './linked-nodes.ts';
-import { client, linkAll, Nodes } from './test-nodes.ts';
+import { client, Nodes } from './test-nodes.ts';
 
 const KB = 1024;
 const OOM = "-OOM command not allowed when used memory > 'maxmemory'.\r\n";
 
 /** The replies of a node alone, whose keyspace may use 1 MB. */
 function repliesTo(...lines: string[]): string[] {
-  const nodes = new Nodes();
   const keyspaces = [{ ...EVENTUAL, maxMemoryBytes: 1024 * KB }];
-  const node = nodes.add('n1', { alone: true, expectNodes: 1, keyspaces });
-  nodes.advance(200);
+  const nodes = new Nodes({ keyspaces }).bootstrap(1, 200);
+  const node = nodes.node('n1');
   const { execute, output } = client(node);
   return lines.map(line => {
     execute(line);
@@ -51,7 +50,7 @@ function twoLimited(replicas: number) {
     const maxMemoryBytes = name === 'n3' ? 0 : 1024 * KB;
     nodes.add(name, { keyspaces: [{ ...EVENTUAL, replicas, maxMemoryBytes }] });
   }
-  linkAll(nodes);
+  nodes.linkAll();
   nodes.advance(3000);
   let id = 0;
   const run = (name: string, ...lines: string[]) => {

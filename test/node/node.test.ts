@@ -8,13 +8,12 @@ import { DEFAULT_ANTI_ENTROPY, DEFAULT_REPLICATION_LIMITS } from '../../src/node
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
 import { EVENTUAL } from '../dynamo/test-network.ts';
 import { SLOW } from '../support/long.ts';
-import { client, type Envelope, linkAll, Nodes, three } from './test-nodes.ts';
+import { client, type Envelope, Nodes, three } from './test-nodes.ts';
 
 describe('A node', () => {
   it('that is alone bootstraps a cluster of one and serves at once', () => {
-    const nodes = new Nodes();
-    const node = nodes.add('n1', { alone: true, expectNodes: 1 });
-    nodes.advance(200);
+    const nodes = new Nodes().bootstrap(1, 200);
+    const node = nodes.node('n1');
     expect(node.cluster!.peers.map(peer => peer.name)).toEqual(['n1']);
     const redis = client(node);
     for (const line of ['SET k v', 'GET k', 'SELECT 1', 'SET q w', 'GET q', 'DEL q', 'GET q', 'DEL q'])
@@ -23,9 +22,8 @@ describe('A node', () => {
   });
 
   it('counts in INFO what monitoring tools read from Redis', () => {
-    const nodes = new Nodes();
-    const node = nodes.add('n1', { alone: true, expectNodes: 1 });
-    nodes.advance(200);
+    const nodes = new Nodes().bootstrap(1, 200);
+    const node = nodes.node('n1');
     const redis = client(node);
     const found = ['GET k', 'MGET k k', 'TTL k', 'TYPE k', 'TOUCH k', 'GETSET k w', 'SET k w GET', 'GETEX k EX 100'];
     const missed = ['GET no', 'MGET no no', 'EXISTS no', 'STRLEN no', 'SET new w GET', 'GETDEL no'];
@@ -81,7 +79,7 @@ describe('A node', () => {
   it('shows in COTERIE NODES which release each node runs that it has a link to', () => {
     const nodes = new Nodes();
     for (const [index, name] of ['n1', 'n2', 'n3'].entries()) nodes.add(name, { version: `0.3.${index}` });
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(3_000);
     const redis = client(nodes.nodes.get('n1')!);
     const versions = () => {
@@ -94,9 +92,8 @@ describe('A node', () => {
   });
 
   it('shows in CLIENT LIST for how many seconds a client has been idle', () => {
-    const nodes = new Nodes();
-    const node = nodes.add('n1', { alone: true, expectNodes: 1 });
-    nodes.advance(3_000);
+    const nodes = new Nodes().bootstrap(1, 3_000);
+    const node = nodes.node('n1');
     const [silent, asking] = [client(node), client(node, 2)];
     silent.execute('PING');
     nodes.advance(2_000);
@@ -106,9 +103,8 @@ describe('A node', () => {
   });
 
   it('reports no progress for an EXPLAIN that it answers at once', () => {
-    const nodes = new Nodes();
-    const node = nodes.add('n1', { alone: true, expectNodes: 1 });
-    nodes.advance(200);
+    const nodes = new Nodes().bootstrap(1, 200);
+    const node = nodes.node('n1');
     const redis = client(node);
     redis.execute('COTERIE EXPLAIN k');
     expect(redis.output()).toContain('absent');
@@ -120,7 +116,7 @@ describe('A node', () => {
       const nodes = three();
       nodes.advance(1_000);
       nodes.add(node, { replaces: replaced });
-      linkAll(nodes);
+      nodes.linkAll();
       nodes.advance(1_000);
       return nodes.logged.filter(line => line.includes('replace'));
     };

@@ -3,7 +3,7 @@ import type { DumpEvents, DumpFiles, DumpKind, DumpWriter } from '../../src/lib/
 import { SavePacer } from '../../src/node/export/save-pacer.ts';
 import { STRONG } from '../strong/strong-nodes.ts';
 import { SLOW } from '../support/long.ts';
-import { client, linkAll, Nodes } from './test-nodes.ts';
+import { client, Nodes } from './test-nodes.ts';
 
 /** A snapshot whose disk finishes when the test says so. */
 class Written implements DumpWriter {
@@ -56,7 +56,7 @@ function cluster(
   const options = { keyspaces: [keyspace], defaultKeyspace: STRONG.db, settings: new Map(Object.entries(directives)) };
   const node = nodes.add('n1', options, { dumpFiles });
   for (const name of ['n2', 'n3']) nodes.add(name, options);
-  linkAll(nodes);
+  nodes.linkAll();
   nodes.advance(3_000);
   let lastId = 0;
   /** @returns a function that takes the reply so far. */

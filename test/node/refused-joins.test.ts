@@ -48,9 +48,8 @@ describe('The address of a node that may not join', () => {
 describe('The reason why a node may not join', () => {
   /** Sends a join request to a member whose cluster admits no node. */
   function refusing(): (peer: PeerIdentity) => string | undefined {
-    const nodes = new Nodes();
-    const node = nodes.add('n1', { alone: true, expectNodes: 1 });
-    nodes.advance(200);
+    const nodes = new Nodes().bootstrap(1, 200);
+    const node = nodes.node('n1');
     const ringChanges = node.member.ringChanges!;
     vi.spyOn(ringChanges.agent, 'request').mockImplementation((_, done) => done('no room'));
     return peer => ringChanges.requestJoin(peer, undefined, regionLimitOf([]));

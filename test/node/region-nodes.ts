@@ -1,6 +1,5 @@
 import type { Node } from '../../src/node/node.ts';
 import type { NodeOptions } from '../../src/node/options/node-options.ts';
-import { EVENTUAL, QUORUM } from '../dynamo/test-network.ts';
 import { Client } from './linked-nodes.ts';
 import { type Envelope, Nodes } from './test-nodes.ts';
 
@@ -10,14 +9,12 @@ export class RegionNodes extends Nodes {
   roundTripMs = 0;
   /** Sees every message that is not lost. */
   observe: (envelope: Envelope) => void = () => {};
-  readonly #options: Partial<NodeOptions>;
   readonly #betweenRegions: { readonly atMs: number; readonly envelope: Envelope }[] = [];
 
   /** Starts the named nodes, without letting time pass. */
   constructor(names: string, options: Partial<NodeOptions> = {}) {
-    super();
     const first = names.split(' ').filter(Boolean);
-    this.#options = { keyspaces: [EVENTUAL, QUORUM], expectNodes: first.length, ...options };
+    super({ expectNodes: first.length, ...options });
     this.lost = envelope => {
       const { from, to } = envelope;
       if (this.broken.has(`${from}>${to}`)) return true;
@@ -33,7 +30,7 @@ export class RegionNodes extends Nodes {
   start(name: string, changes: Partial<NodeOptions> = {}): Node {
     if (this.nodes.has(name)) this.crash(name);
     const region = name[0] === 'x' ? undefined : name[0];
-    const node = this.add(name, { ...this.#options, region, ...changes });
+    const node = this.add(name, { region, ...changes });
     if (node.member.isLoading) this.advance(100);
     if (!node.member.isLoading)
       for (const other of this.nodes.keys()) if (other !== name) this.restoreLink(name, other);

@@ -3,7 +3,7 @@ import { MessageType } from '../../src/engine-host/wire/message-type.ts';
 import type { Node } from '../../src/node/node.ts';
 import { SLOW } from '../support/long.ts';
 import { LinkedNodes } from './linked-nodes.ts';
-import { client, type Envelope, linkAll, type Nodes, three } from './test-nodes.ts';
+import { client, type Envelope, type Nodes, three } from './test-nodes.ts';
 
 function say(nodes: Nodes, node: Node, line: string): string {
   const session = client(node);
@@ -22,7 +22,7 @@ describe('A process whose node was removed from the ring', () => {
     nodes.advance(5_000);
     expect(dropped.member.ringChanges!.droppedBecause).toBeUndefined();
     nodes.lost = () => false;
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(10_000);
     expect(dropped.member.ringChanges!.droppedBecause).toContain('removed from the ring while it was unreachable');
     expect(say(nodes, dropped, 'CLUSTER MYID')).toMatch(/^\$40\r\n[0-9a-f]{40}\r\n$/);

@@ -8,7 +8,7 @@ import { EVENTUAL, QUORUM, SLOPPY } from '../dynamo/test-network.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { meetThird, restartThird, run, SYNC, storeOf } from './nodes-with-disks.ts';
-import { linkAll, type Nodes, STORE, three } from './test-nodes.ts';
+import { type Nodes, STORE, three } from './test-nodes.ts';
 
 describe('A node of three that restarts with its disk', () => {
   const DURABLE = { keyspaces: [SYNC, { ...QUORUM, durability: 'batched' as const }] };
@@ -215,7 +215,7 @@ describe('A node of three that restarts with its disk', () => {
       for (const name of ['n1', 'n2', 'n3']) nodes.kill(name);
       for (const name of ['n1', 'n2', 'n3']) nodes.add(name, changes);
       nodes.advance(20);
-      linkAll(nodes);
+      nodes.linkAll();
       nodes.advance(3_000);
       nodes.lost = ({ from, to }) => from === 'n2' || to === 'n2';
       expect(run(nodes, nodes.nodes.get('n1')!, 'SET q 1')).toBe('+OK\r\n');
@@ -268,7 +268,7 @@ describe('A node of three that restarts with its disk', () => {
     for (const name of ['n1', 'n2', 'n3']) nodes.drives.get(name)!.store(STORE).torn = 'the last batch is truncated';
     const again = ['n1', 'n2', 'n3'].map(name => nodes.add(name, DURABLE));
     nodes.advance(20);
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(20_000);
     expect(again.map(node => node.cluster!.rebuildingSlots)).toEqual([0, 0, 0]);
     expect(run(nodes, again[1]!, 'GET a')).toBe('$1\r\n1\r\n');

@@ -225,10 +225,10 @@ describe('A cut-off node with other keyspaces', () => {
     const nodes = new Sentinels();
     nodes.client('n2', 'SELECT 3');
     nodes.cutOff('n2');
-    expect(new Client(nodes, 'n2', true).call('HELLO 3')).toMatch(/^-LOADING/);
+    expect(new Client(nodes, 'n2', { isSentinel: true }).call('HELLO 3')).toMatch(/^-LOADING/);
     expect(nodes.client('n2').call('PING')).toBe('+PONG');
     nodes.advance(TIMEOUT_MS);
-    expect(new Client(nodes, 'n2', true).call('PING')).toBe('+PONG');
+    expect(new Client(nodes, 'n2', { isSentinel: true }).call('PING')).toBe('+PONG');
   });
 
   it('is not ready if the default keyspace is the strong one', () => {

@@ -110,7 +110,7 @@ const VOLUMES = new WeakMap<SimulatedDrive, SimulatedVolume>();
 /** Nodes whose keyspaces are on volumes with a capacity. */
 export class VolumeNodes extends LinkedNodes {
   constructor(count: number, keyspaces: readonly KeyspacePolicy[]) {
-    super({ keyspaces, alone: count === 1 }, undefined, count);
+    super({ keyspaces }, undefined, count);
   }
 
   override diskOf(name: string): Disk {

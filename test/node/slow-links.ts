@@ -27,13 +27,6 @@ export class SlowLinks extends LinkedNodes {
     this.lost = envelope => this.#holds(envelope);
   }
 
-  /** The names of a key's owners, in order. */
-  ownersOf(key: string): readonly string[] {
-    return this.#keyspace('n1', 0)
-      .placement.replicasOf(slotOf(Buffer.from(key)))
-      .map(({ name }) => name);
-  }
-
   /** The value in a node's own store. */
   valueAt(name: string, db: number, key: string): Buffer | undefined {
     const { store } = this.#keyspace(name, db);

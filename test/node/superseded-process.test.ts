@@ -5,7 +5,7 @@ import type { NodeOptions } from '../../src/node/options/node-options.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
 import { EVENTUAL, QUORUM } from '../dynamo/test-network.ts';
-import { client, linkAll, type Nodes, three } from './test-nodes.ts';
+import { client, type Nodes, three } from './test-nodes.ts';
 
 const KEY = Buffer.from('k');
 const ON_DISK: Partial<NodeOptions> = { keyspaces: [EVENTUAL, { ...QUORUM, durability: 'sync' }] };
@@ -43,7 +43,7 @@ function forgottenKey(options: Partial<NodeOptions> = {}) {
   nodes.drives.delete('n3');
   nodes.advance(20_000);
   const later = nodes.add('n3', options);
-  linkAll(nodes);
+  nodes.linkAll();
   nodes.advance(20_000);
   expect([later.cluster?.rebuildingSlots, holds(later)]).toEqual([0, true]);
   expect(run(nodes, 'DEL k')).toBe(':1\r\n');
@@ -62,7 +62,7 @@ function heal(nodes: Nodes, former: Node): void {
     nodes.nodes.get(name)!.heard(former.member.identity());
     former.heard(nodes.nodes.get(name)!.member.identity());
   }
-  linkAll(nodes);
+  nodes.linkAll();
 }
 
 describe('A process that comes back after another has taken its name', () => {

@@ -9,6 +9,7 @@ import type { EngineFactory } from '../../src/node/member/make-engines.ts';
 import { Node } from '../../src/node/node.ts';
 import type { NodeOptions, NodePorts } from '../../src/node/options/node-options.ts';
 import { NEWEST_VERSION, OLDEST_PROPOSED_VERSION } from '../../src/protocol/redis/log-version.ts';
+import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { ScriptCompiler } from '../../src/scripting/compiled/script-compiler.ts';
 import { SimulatedCache } from '../../src/sim/disk/simulated-cache.ts';
 import { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
@@ -32,6 +33,17 @@ export interface Envelope extends Message {
   /** The end of `bytes` as it was passed. A real bus reads it later, so it must not change. */
   readonly body?: Uint8Array | undefined;
 }
+
+export interface TestOptions extends Partial<NodeOptions> {
+  /** Replaces the built-in engines. */
+  readonly engines?: EngineFactory;
+}
+
+/** The same options for all nodes, or a function of a node's name. */
+export type OptionsOf = TestOptions | ((name: string) => TestOptions);
+
+/** A command: its arguments, or a line with spaces between them. */
+export type Command = string | readonly (string | Buffer)[];
 
 let initiallyOutdated: readonly string[] = [];
 
@@ -87,19 +99,41 @@ export class Nodes extends ManualNetwork<Envelope> {
   /** Callbacks for the end of this one. */
   #soon: { readonly name: string; readonly action: () => void }[] = [];
   #starts = 0;
+  #size: Partial<NodeOptions> = { expectNodes: 3 };
+  readonly #optionsOf: (name: string) => TestOptions;
 
+  /** @param options for every process that is started. */
+  constructor(options: OptionsOf = {}) {
+    super();
+    this.#optionsOf = typeof options === 'function' ? options : () => options;
+  }
+
+  /** The names of the running nodes. */
+  get names(): string[] {
+    return [...this.nodes.keys()];
+  }
+
+  /** Starts and links n1, n2, …, and gives them `ms` to bootstrap their cluster. */
+  bootstrap(count = 3, ms = 3_000): this {
+    this.#size = { expectNodes: count, alone: count === 1 };
+    for (let i = 1; i <= count; i++) this.add(`n${i}`);
+    this.linkAll();
+    this.advance(ms);
+    return this;
+  }
+
+  /** Starts a process, without links. */
   add(
     name: string,
-    changes: Partial<NodeOptions> = {},
+    changes: TestOptions = {},
     ports: Pick<NodePorts, 'disk' | 'backups' | 'aclFile' | 'dumpFiles'> = {},
-    engines?: EngineFactory,
   ): Node {
+    const { engines, ...given } = { ...this.#size, ...this.#optionsOf(name), ...changes };
     const options = nodeOptions(name, {
-      expectNodes: 3,
       keyspaces: [EVENTUAL, QUORUM],
       version: '1.2.3',
       settings: new Map([['port', '6379']]),
-      ...changes,
+      ...given,
     });
     const dialled = new Set<string>();
     this.dialled.set(name, dialled);
@@ -178,6 +212,23 @@ export class Nodes extends ManualNetwork<Envelope> {
     return this.nodes.get(name)!;
   }
 
+  /** The names of a key's owners in the order of its preference list, as a node knows them. */
+  ownersOf(key: string, db = 0, seenBy = 'n1'): readonly string[] {
+    const database = this.node(seenBy).cluster!.databaseOf(db)!;
+    return database.replicasOf(slotOf(Buffer.from(key))).map(({ name }) => name);
+  }
+
+  /** Sends commands on a new connection, and lets `ms` pass after each. @returns all replies. */
+  run(name: string, ms: number, ...commands: readonly Command[]): string {
+    const { execute, output } = client(this.node(name));
+    for (const command of commands) {
+      execute(command);
+      if (ms === 0) this.settle();
+      else this.advance(ms);
+    }
+    return output();
+  }
+
   diskOf(name: string): Disk {
     const drive = this.drives.get(name) ?? new SimulatedDrive(new SeededRandom(1), this.#time, NO_DISK_FAULTS);
     this.drives.set(name, drive);
@@ -200,6 +251,11 @@ export class Nodes extends ManualNetwork<Envelope> {
   link(a: string, b: string): void {
     this.nodes.get(a)!.linkUp(this.nodes.get(b)!.member.identity());
     this.nodes.get(b)!.linkUp(this.nodes.get(a)!.member.identity());
+  }
+
+  linkAll(): void {
+    const names = this.names.sort();
+    for (const a of names) for (const b of names) if (a < b) this.link(a, b);
   }
 
   /** Brings up the links in both directions, also after `breakLink`. */
@@ -252,37 +308,25 @@ export class Nodes extends ManualNetwork<Envelope> {
   }
 }
 
-/** Links between n1, n2 and n3, both ways. */
-export function linkAll(nodes: Nodes): void {
-  for (const [a, b] of [
-    ['n1', 'n2'],
-    ['n1', 'n3'],
-    ['n2', 'n3'],
-  ] as const)
-    nodes.link(a, b);
+export function three(options: OptionsOf = {}): Nodes {
+  return new Nodes(options).bootstrap();
 }
 
-export function three(changes: Partial<NodeOptions> = {}): Nodes {
-  const nodes = new Nodes();
-  for (const name of ['n1', 'n2', 'n3']) nodes.add(name, changes);
-  linkAll(nodes);
-  nodes.advance(3000);
-  return nodes;
+export function argumentsOf(command: Command): Buffer[] {
+  const words = typeof command === 'string' ? command.split(' ') : command;
+  return words.map(word => (typeof word === 'string' ? Buffer.from(word) : word));
 }
 
-/** A client that sends commands as text. */
+/** A connection that lets no time pass, and whose replies are RESP as latin1 text. */
 export function client(node: Node, id = 1) {
   let progress = 0;
   const socket = { id, address: 'c:1', localAddress: 'n:1', queuedBytes: 0, unreadBytes: 0 };
   const session = node.openSession(socket, () => progress++);
   return {
     session,
-    execute: (line: string) => {
-      session.received(line.length);
-      return executeAlone(
-        session,
-        line.split(' ').map(word => Buffer.from(word)),
-      );
+    execute: (command: Command) => {
+      session.received(command.length);
+      return executeAlone(session, argumentsOf(command));
     },
     output: () => Buffer.concat(session.output.takeSegments()).toString('latin1'),
     progress: () => progress,

@@ -21,9 +21,7 @@ function paced(nodes: Nodes): (ms: number, eachTick?: () => void) => number {
 
 describe('The ticks of a node', () => {
   it('slow down while it is alone and only answers health checks', () => {
-    const nodes = new Nodes();
-    nodes.add('n1', { keyspaces: [EVENTUAL, STRONG], expectNodes: 1, alone: true });
-    nodes.advance(1_000);
+    const nodes = new Nodes({ keyspaces: [EVENTUAL, STRONG] }).bootstrap(1, 1_000);
     const client = new StrongClient(nodes, 'n1');
     const run = paced(nodes);
     expect(run(3_000, () => client.call('PING'))).toBe(100);

@@ -7,7 +7,7 @@ import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
 import type { RecordStore } from '../../src/storage/record-store.ts';
 import { EVENTUAL, MIRROR, QUORUM } from '../dynamo/test-network.ts';
-import { client, linkAll, type Nodes, three } from '../node/test-nodes.ts';
+import { client, type Nodes, three } from '../node/test-nodes.ts';
 import { SLOW } from '../support/long.ts';
 
 const ALL: Partial<NodeOptions> = { keyspaces: [EVENTUAL, QUORUM, MIRROR] };
@@ -145,7 +145,7 @@ describe.each([0, 1, 2])('A counter in database %i', db => {
     nodes.advance(1_000);
     for (const name of NAMES) nodes.kill(name);
     for (const name of NAMES) nodes.add(name, { keyspaces });
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(5_000);
     asks = clientsOf(nodes, db);
     expect(asks[2]!('INCR k')).toBe(':13\r\n');

@@ -3,9 +3,7 @@ import { Nodes } from '../node/test-nodes.ts';
 import { STRONG, StrongClient } from './strong-nodes.ts';
 
 function strongClient(): (command: string) => string {
-  const nodes = new Nodes();
-  nodes.add('n1', { keyspaces: [STRONG], defaultKeyspace: 3, expectNodes: 1, alone: true });
-  nodes.advance(100);
+  const nodes = new Nodes({ keyspaces: [STRONG], defaultKeyspace: 3 }).bootstrap(1, 100);
   const only = new StrongClient(nodes, 'n1');
   return command => only.call(command).replaceAll('\r\n', ' ').trim();
 }

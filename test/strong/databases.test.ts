@@ -1,31 +1,17 @@
 import { describe, expect, it } from 'vitest';
 import type { KeyspacePolicy } from '../../src/engine-host/policy.ts';
 import { MessageType } from '../../src/engine-host/wire/message-type.ts';
-import { type EngineFactory, makeEngines } from '../../src/node/member/make-engines.ts';
 import { MAX_KEY_BYTES } from '../../src/protocol/redis/key-limits.ts';
 import { SLOT_COUNT } from '../../src/protocol/redis/slots.ts';
-import { StrongEngine } from '../../src/strong/keyspace/strong-engine.ts';
-import type { StrongKeyspace } from '../../src/strong/keyspace/strong-keyspace.ts';
-import { DEFAULT_LOG_LIMITS } from '../../src/strong/member/log-limits.ts';
 import { datasetRanges } from '../../src/strong/member/persistence/dataset-ids.ts';
 import { GRACE_MS } from '../../src/strong/shard/blocked-clients/redelivery.ts';
 import { EVENTUAL } from '../dynamo/test-network.ts';
-import { linkAll, Nodes } from '../node/test-nodes.ts';
+import { Nodes } from '../node/test-nodes.ts';
 import { SLOW } from '../support/long.ts';
-import { groupSeenBy, ON_DISK, STRONG, StrongClient, threeStrong } from './strong-nodes.ts';
+import { groupOf, groupSeenBy, ON_DISK, STRONG, StrongClient, threeStrong, withShortLogs } from './strong-nodes.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const WIDE: KeyspacePolicy = { ...ON_DISK, lastDb: 15 };
-
-const withShortLogs: EngineFactory = (options, host, counters) => {
-  const limits = { ...DEFAULT_LOG_LIMITS, compactAfterEntries: 4 };
-  const strong = new StrongEngine([WIDE], host, options.replication.requestTimeoutMs, limits);
-  return [...makeEngines({ ...options, keyspaces: [EVENTUAL] }, host, counters), strong];
-};
-
-function machineOf(nodes: Nodes, name: string): StrongKeyspace['group']['machine'] {
-  return (nodes.nodes.get(name)!.cluster!.databases.get(3) as StrongKeyspace).group.machine;
-}
 
 function callAll(client: StrongClient, ...commands: readonly string[]): string {
   return commands.map(command => client.call(command).trim()).join(' ');
@@ -33,16 +19,12 @@ function callAll(client: StrongClient, ...commands: readonly string[]): string {
 
 describe('A keyspace with several databases', () => {
   it('reaches a voter on disk by a snapshot, and survives its restart', SLOW, () => {
-    const nodes = new Nodes();
-    const add = (name: string): void => void nodes.add(name, { keyspaces: [EVENTUAL, WIDE] }, {}, withShortLogs);
+    const nodes = new Nodes({ keyspaces: [EVENTUAL, WIDE], engines: withShortLogs }).bootstrap(3, 5_000);
     const restart = (name: string): void => {
-      add(name);
-      linkAll(nodes);
+      nodes.add(name);
+      nodes.linkAll();
       nodes.advance(5_000);
     };
-    add('n1');
-    add('n2');
-    restart('n3');
     const client = new StrongClient(nodes, 'n1');
     callAll(client, 'SELECT 5', 'SET stale 1');
     nodes.kill('n3');
@@ -50,7 +32,7 @@ describe('A keyspace with several databases', () => {
     callAll(client, 'DEL stale', 'SELECT 15', `RPUSH list ${'element '.repeat(2_000)}last`, 'SWAPDB 15 3', 'SET k 15');
     for (let i = 0; i < 12; i++) client.call('INCR k');
     const stateOf = (name: string): unknown => {
-      const { databases, replica } = machineOf(nodes, name);
+      const { databases, replica } = groupOf(nodes, name).machine;
       const contents = databases.filled.map(each => [
         each.dbIndex,
         each.bytes,
@@ -122,34 +104,29 @@ describe('A keyspace with several databases', () => {
   });
 
   it('removes expired keys and fields whose names together do not fit into a log entry', SLOW, () => {
-    const nodes = new Nodes();
-    nodes.add('n1', { keyspaces: [EVENTUAL, { ...STRONG, lastDb: 15 }], expectNodes: 1, alone: true });
-    nodes.advance(3_000);
+    const nodes = new Nodes({ keyspaces: [EVENTUAL, { ...STRONG, lastDb: 15 }] }).bootstrap(1, 3_000);
     const client = new StrongClient(nodes, 'n1');
     for (const command of ['SET # v PX 1000', 'HSETEX # PX 1000 FIELDS 1 f v']) {
       for (let i = 0; i < 130; i++) {
         client.send(command.replace('#', String(i).padEnd(MAX_KEY_BYTES, 'k')));
         nodes.settle();
       }
-      expect(machineOf(nodes, 'n1').databases.keyCount).toBe(130);
+      expect(groupOf(nodes, 'n1').machine.databases.keyCount).toBe(130);
       nodes.nowMs += 1_000;
       nodes.advance(1_000);
-      expect(machineOf(nodes, 'n1').databases.keyCount).toBe(0);
+      expect(groupOf(nodes, 'n1').machine.databases.keyCount).toBe(0);
     }
   });
 
   it('keeps one copy of its keys on disk when a new leader takes over a partial snapshot', SLOW, () => {
-    const nodes = new Nodes();
-    const options = { keyspaces: [EVENTUAL, WIDE] };
+    const nodes = new Nodes({ keyspaces: [EVENTUAL, WIDE] });
     const disk = nodes.diskOf('n3');
-    nodes.add('n1', options, {}, withShortLogs);
-    nodes.add('n2', options);
-    nodes.add('n3', options, { disk });
-    linkAll(nodes);
+    nodes.add('n1', { engines: withShortLogs });
+    nodes.add('n2');
+    nodes.add('n3', {}, { disk });
+    nodes.linkAll();
     nodes.advance(5_000);
-    const groupOf = (name: string): StrongKeyspace['group'] =>
-      (nodes.nodes.get(name)!.cluster!.databases.get(3) as StrongKeyspace).group;
-    groupOf(groupSeenBy(nodes, 'n1').leader!).transferLeadership(groupOf('n1').id);
+    groupOf(nodes, groupSeenBy(nodes, 'n1').leader!).transferLeadership(groupOf(nodes, 'n1').id);
     nodes.advance(1_000);
     nodes.lost = ({ to }) => to === 'n3';
     const client = new StrongClient(nodes, 'n1');
@@ -167,7 +144,7 @@ describe('A keyspace with several databases', () => {
     expect(keysOn(1)).toBeGreaterThan(0);
     nodes.kill('n1');
     nodes.advance(5_000);
-    expect(machineOf(nodes, 'n3').databases.keyCount).toBe(12);
+    expect(groupOf(nodes, 'n3').machine.databases.keyCount).toBe(12);
     expect([keysOn(0), keysOn(1)]).toEqual([0, 12]);
   });
 
@@ -175,7 +152,7 @@ describe('A keyspace with several databases', () => {
     const nodes = threeStrong(WIDE);
     const client = new StrongClient(nodes, 'n1');
     for (const db of [4, 15]) callAll(client, `SELECT ${db}`, 'GET k', 'DBSIZE', 'SCAN 0', 'WATCH k', 'BLPOP q 0.01');
-    expect(NAMES.map(name => machineOf(nodes, name).databases.all.length)).toEqual([1, 1, 1]);
+    expect(NAMES.map(name => groupOf(nodes, name).machine.databases.all.length)).toEqual([1, 1, 1]);
   });
 
   it('cannot be entered or left inside a transaction', () => {

@@ -1,18 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
-import { type EngineFactory, makeEngines } from '../../src/node/member/make-engines.ts';
 import type { LogVersion } from '../../src/protocol/redis/log-version.ts';
-import { StrongEngine } from '../../src/strong/keyspace/strong-engine.ts';
-import type { StrongKeyspace } from '../../src/strong/keyspace/strong-keyspace.ts';
 import { REMOVE_EXPIRED_FIELDS } from '../../src/strong/machine/requests/internal-request.ts';
 import type { StateMachine } from '../../src/strong/machine/state-machine.ts';
-import { DEFAULT_LOG_LIMITS } from '../../src/strong/member/log-limits.ts';
 import { elements, textOf } from '../compatibility/replies.ts';
 import { EVENTUAL } from '../dynamo/test-network.ts';
-import { linkAll, Nodes } from '../node/test-nodes.ts';
+import { Nodes } from '../node/test-nodes.ts';
 import { SLOW, seedCount } from '../support/long.ts';
-import { ON_DISK, STRONG, StrongClient, threeStrong } from './strong-nodes.ts';
+import { groupOf, ON_DISK, STRONG, StrongClient, threeStrong, withShortLogs } from './strong-nodes.ts';
 import { testMachine } from './test-machine.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
@@ -169,9 +165,6 @@ describe('Hash fields that expire', () => {
 });
 
 describe('In a cluster, hash fields that expire', () => {
-  const machineOf = (nodes: Nodes, name: string): StateMachine =>
-    (nodes.nodes.get(name)!.cluster!.databases.get(3) as StrongKeyspace).group.machine;
-
   it('are removed by the leader, with one event, and abort a transaction that watches them', () => {
     const nodes = threeStrong({ ...STRONG, lastDb: 4 });
     const [client, subscriber] = [new StrongClient(nodes, 'n1'), new StrongClient(nodes, 'n2')];
@@ -187,24 +180,19 @@ describe('In a cluster, hash fields that expire', () => {
     expect(eventsAfter(3_000)).toEqual(['hexpired']);
     expect(client.call('MULTI') + client.call('EXEC')).toBe('+OK\r\n*-1\r\n');
     expect(eventsAfter(3_000)).toEqual(['hexpired', 'del']);
-    expect(NAMES.map(name => machineOf(nodes, name).databases.keyCount)).toEqual([0, 0, 0]);
+    expect(NAMES.map(name => groupOf(nodes, name).machine.databases.keyCount)).toEqual([0, 0, 0]);
   });
 
   it('reach a voter by a snapshot, and still expire after all nodes have restarted', SLOW, () => {
-    const withShortLogs: EngineFactory = (options, host, counters) => {
-      const limits = { ...DEFAULT_LOG_LIMITS, compactAfterEntries: 4 };
-      const strong = new StrongEngine([ON_DISK], host, options.replication.requestTimeoutMs, limits);
-      return [...makeEngines({ ...options, keyspaces: [EVENTUAL] }, host, counters), strong];
-    };
-    const nodes = new Nodes();
+    const nodes = new Nodes({ keyspaces: [EVENTUAL, ON_DISK], engines: withShortLogs });
     const start = (...names: readonly string[]): void => {
-      for (const name of names) nodes.add(name, { keyspaces: [EVENTUAL, ON_DISK] }, {}, withShortLogs);
-      linkAll(nodes);
+      for (const name of names) nodes.add(name);
+      nodes.linkAll();
       nodes.advance(5_000);
     };
     const stateOf = (name: string): number[] => {
-      const { bytes, collections } = machineOf(nodes, name).databases.at(0);
-      return [collections.expiringHashes.size, bytes, machineOf(nodes, name).replica.header.digest];
+      const { bytes, collections } = groupOf(nodes, name).machine.databases.at(0);
+      return [collections.expiringHashes.size, bytes, groupOf(nodes, name).machine.replica.header.digest];
     };
     start(...NAMES);
     nodes.kill('n3');

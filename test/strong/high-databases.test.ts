@@ -4,16 +4,12 @@ import { translate } from '../../src/config/redis/translate.ts';
 import type { KeyspacePolicy } from '../../src/engine-host/policy.ts';
 import { readerOf } from '../../src/lib/byte-reader.ts';
 import { ByteWriter } from '../../src/lib/byte-writer.ts';
-import type { EngineFactory } from '../../src/node/member/make-engines.ts';
-import { StrongEngine } from '../../src/strong/keyspace/strong-engine.ts';
-import type { StrongKeyspace } from '../../src/strong/keyspace/strong-keyspace.ts';
 import { readDbIndex, writeDbIndex } from '../../src/strong/machine/placements.ts';
-import { DEFAULT_LOG_LIMITS } from '../../src/strong/member/log-limits.ts';
 import { datasetPrefix, datasetRanges } from '../../src/strong/member/persistence/dataset-ids.ts';
 import { INTERNAL_INDEX } from '../../src/types/dataset/databases.ts';
-import { linkAll, Nodes } from '../node/test-nodes.ts';
+import { Nodes } from '../node/test-nodes.ts';
 import { SLOW } from '../support/long.ts';
-import { ON_DISK, StrongClient } from './strong-nodes.ts';
+import { groupOf, ON_DISK, StrongClient, withShortLogs } from './strong-nodes.ts';
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
 
@@ -70,25 +66,17 @@ describe('The stored formats', () => {
 describe('Databases above 15', () => {
   it('reach a voter on disk by a snapshot, and survive its restart', SLOW, () => {
     const policy: KeyspacePolicy = { ...ON_DISK, db: 0, lastDb: 255 };
-    const limits = { ...DEFAULT_LOG_LIMITS, compactAfterEntries: 4 };
-    const engines: EngineFactory = (options, host) => [
-      new StrongEngine([policy], host, options.replication.requestTimeoutMs, limits),
-    ];
-    const nodes = new Nodes();
-    const add = (name: string): void => void nodes.add(name, { keyspaces: [policy] }, {}, engines);
+    const nodes = new Nodes({ keyspaces: [policy], engines: withShortLogs }).bootstrap(3, 5_000);
     const start = (name: string): void => {
-      add(name);
-      linkAll(nodes);
+      nodes.add(name);
+      nodes.linkAll();
       nodes.advance(5_000);
     };
     const stateOf = (name: string): unknown => {
-      const { databases, replica } = (nodes.nodes.get(name)!.cluster!.databases.get(0) as StrongKeyspace).group.machine;
+      const { databases, replica } = groupOf(nodes, name, 0).machine;
       const versionOf = (dbIndex: number): number => databases.at(dbIndex).versionOf(Buffer.from('gone'));
       return [replica.header.digest, databases.all.map(({ dbIndex, bytes }) => [dbIndex, bytes, versionOf(dbIndex)])];
     };
-    add('n1');
-    add('n2');
-    start('n3');
     nodes.kill('n3');
     nodes.advance(3_000);
     const client = new StrongClient(nodes, 'n1');

@@ -1,17 +1,13 @@
 // @module-tag heavy
+
 import { describe, expect, it, vi } from 'vitest';
 import type { KeyspacePolicy } from '../../src/engine-host/policy.ts';
-import type { EngineFactory } from '../../src/node/member/make-engines.ts';
-import type { Node } from '../../src/node/node.ts';
-import { StrongEngine } from '../../src/strong/keyspace/strong-engine.ts';
-import type { StrongKeyspace } from '../../src/strong/keyspace/strong-keyspace.ts';
-import type { Group } from '../../src/strong/member/group.ts';
 import { DEFAULT_LOG_LIMITS } from '../../src/strong/member/log-limits.ts';
 import { SnapshotEncoder } from '../../src/strong/member/snapshot/snapshot.ts';
 import { type Client, LinkedNodes } from '../node/linked-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { MOVES, ShardedNodes, STAYS } from './shards/sharded-nodes.ts';
-import { STRONG, votersSeenBy } from './strong-nodes.ts';
+import { groupOf, STRONG, votersSeenBy, withLogLimits } from './strong-nodes.ts';
 
 /** Costs the steps of one time slice, 20 ms here, and next to no CPU. */
 const SLICE = "redis.log(redis.LOG_NOTICE, '')";
@@ -30,25 +26,14 @@ const ON_DISK: KeyspacePolicy = { ...POLICY, durability: 'sync' };
 /** Nodes with one strong keyspace, whose log is compacted every few entries. */
 class ScriptNodes extends LinkedNodes {
   constructor(policy = POLICY, count = 3) {
-    super({ keyspaces: [policy], alone: count === 1 }, undefined, count);
+    const engines = withLogLimits({ ...DEFAULT_LOG_LIMITS, compactAfterEntries: 10 });
+    super({ keyspaces: [policy], engines }, undefined, count);
     this.areSlow = true;
-  }
-
-  override add(...[name, changes, ports]: Parameters<LinkedNodes['add']>): Node {
-    const limits = { ...DEFAULT_LOG_LIMITS, compactAfterEntries: 10 };
-    const engines: EngineFactory = ({ keyspaces, replication }, host) => [
-      new StrongEngine(keyspaces, host, replication.requestTimeoutMs, limits),
-    ];
-    return super.add(name, changes, ports, engines);
   }
 
   /** The leader first. */
   get voters(): readonly [string, string, string] {
     return votersSeenBy(this, [...this.nodes.keys()][0]!) as [string, string, string];
-  }
-
-  groupOf(name: string): Group {
-    return (this.nodes.get(name)!.cluster!.databases.get(0) as StrongKeyspace).group;
   }
 
   restart(...names: readonly string[]): void {
@@ -67,7 +52,7 @@ class ScriptNodes extends LinkedNodes {
   expectEqualReplicas(): void {
     this.advance(8_000);
     const states = [...this.nodes.keys()].map(name => {
-      const { isApplying, machine } = this.groupOf(name);
+      const { isApplying, machine } = groupOf(this, name, 0);
       return `${isApplying} ${machine.replica.header.version} ${machine.replica.header.digest}`;
     });
     expect([...new Set(states)]).toEqual([expect.stringMatching(/^false /)]);
@@ -250,7 +235,7 @@ describe('A script that has written', () => {
       nodes.disconnect(cutOff);
       expect(replyOf(nodes, caller)).toBe(':1');
       nodes.write(leader, 30);
-      expect(nodes.groupOf(cutOff).applier.script?.awaited).toBeDefined();
+      expect(groupOf(nodes, cutOff, 0).applier.script?.awaited).toBeDefined();
       nodes.connect(cutOff);
       nodes.expectEqualReplicas();
       if (policy === ON_DISK) nodes.restart(cutOff);
@@ -289,7 +274,7 @@ describe('A script that has written', () => {
     const { lost: isLost } = nodes;
     nodes.lost = ({ to, bytes }) => to === lagging && bytes.length > 100_000 && ++chunks > 10;
     nodes.advance(5_000);
-    expect(nodes.groupOf(lagging).hasDiscardedKeys).toBe(true);
+    expect(groupOf(nodes, lagging, 0).hasDiscardedKeys).toBe(true);
     nodes.disconnect(lagging);
     nodes.advance(awayMs);
     if (awayMs === 0) nodes.restart(lagging);
@@ -322,13 +307,13 @@ describe('A script that has written', () => {
     const caller = begin(nodes, leader, `${LONG_WRITER.replace('return 1', '')} return redis.call('DEL', 'n')`, 1_500);
     nodes.disconnect(dropped);
     expect(replyOf(nodes, caller)).toBe(':1');
-    nodes.groupOf(dropped).lifeCycle.dropMember();
-    nodes.groupOf(dropped).bootstrap([nodes.groupOf(dropped).id]);
+    groupOf(nodes, dropped, 0).lifeCycle.dropMember();
+    groupOf(nodes, dropped, 0).bootstrap([groupOf(nodes, dropped, 0).id]);
     nodes.advance(1_000);
     nodes.kill(dropped);
     nodes.start(dropped);
     nodes.advance(1_000);
-    expect(nodes.groupOf(dropped).machine.databases.keyCount).toBe(0);
+    expect(groupOf(nodes, dropped, 0).machine.databases.keyCount).toBe(0);
   });
 });
 
@@ -392,9 +377,9 @@ describe('A recovery with an endless script that has written', SLOW, () => {
     expect(call(nodes, behind, 'COTERIE GROUPS BOOTSTRAP 0 FORCE')).toBe('+OK');
     nodes.connect(leader);
     nodes.advance(5_000);
-    expect([call(nodes, leader, 'SET k v'), nodes.groupOf(leader).lifeCycle.isSettingAside]).toEqual(['+OK', true]);
+    expect([call(nodes, leader, 'SET k v'), groupOf(nodes, leader, 0).lifeCycle.isSettingAside]).toEqual(['+OK', true]);
     expect(call(nodes, leader, 'COTERIE KILLSCRIPT')).toBe('+OK');
     nodes.advance(5_000);
-    expect(nodes.groupOf(leader).isVoter).toBe(true);
+    expect(groupOf(nodes, leader, 0).isVoter).toBe(true);
   });
 });

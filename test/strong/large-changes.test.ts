@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { StrongKeyspace } from '../../src/strong/keyspace/strong-keyspace.ts';
 import { EVENTUAL } from '../dynamo/test-network.ts';
-import { linkAll, type Nodes } from '../node/test-nodes.ts';
+import type { Nodes } from '../node/test-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { ON_DISK, StrongClient, threeStrong } from './strong-nodes.ts';
 
@@ -29,7 +29,7 @@ it(
       nodes.areSlow = false;
       nodes.advance(1_000);
       nodes.add('n3', { keyspaces: [EVENTUAL, ON_DISK] });
-      linkAll(nodes);
+      nodes.linkAll();
       nodes.advance(5_000);
       expect(digestsOf(nodes).size).toBe(1);
       expect(client.call(`SCARD t${round % 2}`)).toContain(':49999\r\n');

@@ -1,7 +1,7 @@
 // @module-tag heavy
 import { expect, it } from 'vitest';
 import { EVENTUAL } from '../dynamo/test-network.ts';
-import { linkAll, Nodes } from '../node/test-nodes.ts';
+import { Nodes } from '../node/test-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { STRONG, StrongClient, threeStrong } from './strong-nodes.ts';
 
@@ -56,7 +56,7 @@ it('A long script that a power cut interrupts is run once, as a whole', SLOW, ()
   for (const name of NAMES) nodes.kill(name);
   nodes.areSlow = false;
   for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, ON_DISK] });
-  linkAll(nodes);
+  nodes.linkAll();
   nodes.advance(5_000);
   for (const name of NAMES) expect(new StrongClient(nodes, name).call('GET n')).toBe('$5\r\n60005\r\n');
 });
@@ -77,11 +77,9 @@ it('A script deletes 60,000 keys by a pattern', SLOW, () => {
 });
 
 it("The step limit of a script is that of its client's node, on all replicas", () => {
-  const nodes = new Nodes();
-  for (const name of NAMES)
-    nodes.add(name, { keyspaces: [EVENTUAL, name === 'n2' ? { ...STRONG, scriptSteps: 1_000_000 } : STRONG] });
-  linkAll(nodes);
-  nodes.advance(5_000);
+  const nodes = new Nodes(name => ({
+    keyspaces: [EVENTUAL, name === 'n2' ? { ...STRONG, scriptSteps: 1_000_000 } : STRONG],
+  })).bootstrap(3, 5_000);
   const endless = ['EVAL', "while true do redis.call('INCR', 'n') end", '0'];
   expect(new StrongClient(nodes, 'n2').call(endless)).toMatch(/^-ERR the script takes too long/);
   const counts = new Set(NAMES.map(name => new StrongClient(nodes, name).call('GET n')));

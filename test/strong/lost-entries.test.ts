@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { DiskTable } from '../../src/lib/ports/disk-tables.ts';
 import { EVENTUAL } from '../dynamo/test-network.ts';
-import { linkAll, STORE } from '../node/test-nodes.ts';
+import { STORE } from '../node/test-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { groupSeenBy, ON_DISK, StrongClient, threeStrong } from './strong-nodes.ts';
 
@@ -20,7 +20,7 @@ it('A voter whose drive has lost acknowledged writes logs it, and gets them agai
   // Without a trace: the drive has lied.
   store.lost = undefined;
   nodes.add(forgetful, { keyspaces: [EVENTUAL, ON_DISK] });
-  linkAll(nodes);
+  nodes.linkAll();
   nodes.advance(2_000);
   const group = groupSeenBy(nodes, leader!);
   expect(group).toMatchObject({ leader, term });

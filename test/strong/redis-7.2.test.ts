@@ -1,23 +1,19 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { GroupVersion } from '../../src/strong/member/group-version.ts';
-import { EVENTUAL } from '../dynamo/test-network.ts';
-import { linkAll, Nodes } from '../node/test-nodes.ts';
-import { STRONG, StrongClient } from './strong-nodes.ts';
+import type { Nodes } from '../node/test-nodes.ts';
+import { StrongClient, threeStrong } from './strong-nodes.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 
 /** Three voters after their first entry. With version 2 they write the log that Coterie 0.3.0 would. */
 function inLogVersion(version: 2 | 3): { readonly nodes: Nodes; readonly client: StrongClient } {
-  const nodes = new Nodes();
   vi.restoreAllMocks();
   if (version === 2) {
     vi.spyOn(GroupVersion.prototype, 'known', 'get').mockReturnValue(2);
     vi.spyOn(GroupVersion.prototype, 'canRise', 'get').mockReturnValue(false);
     vi.spyOn(GroupVersion.prototype, 'next', 'get').mockReturnValue(2);
   }
-  for (const name of ['n1', 'n2', 'n3']) nodes.add(name, { keyspaces: [EVENTUAL, STRONG] });
-  linkAll(nodes);
-  nodes.advance(5_000);
+  const nodes = threeStrong();
   const client = new StrongClient(nodes, 'n1');
   for (const line of ['ZADD z 0.1 a', 'RPUSH l a', 'XADD s 5-1 f v', 'XGROUP CREATE s g $']) client.call(line);
   return { nodes, client };

@@ -44,9 +44,7 @@ describe.runIf(hasRedis72())('a strong keyspace replies like Redis 7.2', () => {
 
   for (const protocol of ['2', '3']) {
     it.each([...COMMON_GROUPS, ...Object.entries(STRONG_GROUPS)])(`in RESP${protocol} %s`, async (_, lines) => {
-      const nodes = new Nodes();
-      nodes.add('n1', { keyspaces: [STRONG], defaultKeyspace: 3, expectNodes: 1, alone: true });
-      nodes.advance(100);
+      const nodes = new Nodes({ keyspaces: [STRONG], defaultKeyspace: 3 }).bootstrap(1, 100);
       const ours = new StrongClient(nodes, 'n1');
       for (const line of ['RESET', 'FLUSHALL', `HELLO ${protocol}`]) await redis.run(argumentsOf(line));
       ours.send(`HELLO ${protocol}`);

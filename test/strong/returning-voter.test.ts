@@ -7,10 +7,7 @@ import { groupSeenBy, STRONG, StrongClient, votersSeenBy } from './strong-nodes.
 const NAMES = ['n1', 'n2', 'n3', 'n4'];
 
 it('serves clients of a node that becomes a voter again while the leader stays', () => {
-  const nodes = new Nodes();
-  for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, STRONG], expectNodes: 4 });
-  for (const a of NAMES) for (const b of NAMES) if (a < b) nodes.link(a, b);
-  nodes.advance(8_000);
+  const nodes = new Nodes({ keyspaces: [EVENTUAL, STRONG] }).bootstrap(4, 8_000);
   const { leader, term } = groupSeenBy(nodes, 'n1');
   const returning = votersSeenBy(nodes, 'n1').find(name => name !== leader)!;
   const spare = NAMES.find(name => !votersSeenBy(nodes, 'n1').includes(name))!;

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { DEFAULT_REPLICATION_LIMITS } from '../../src/node/options/node-options.ts';
 import { StoredPages } from '../../src/strong/member/persistence/stored-pages.ts';
 import { EVENTUAL } from '../dynamo/test-network.ts';
-import { linkAll, Nodes } from '../node/test-nodes.ts';
+import { Nodes } from '../node/test-nodes.ts';
 import { plant } from '../support/plant.ts';
 import { groupSeenBy, ON_DISK, StrongClient, threeStrong } from './strong-nodes.ts';
 
@@ -81,7 +81,7 @@ describe('The clients of a node are served by other voters when its own', () => 
     for (let i = 0; i < 30; i++) expect(client.call(`SET k${i} ${value}`)).toBe('+OK\r\n');
     nodes.add(node, { keyspaces: [EVENTUAL, ON_DISK] });
     nodes.areSlow = true;
-    linkAll(nodes);
+    nodes.linkAll();
     let received = 0;
     nodes.lost = ({ from, to, bytes }) => {
       if (to === node) received += bytes.length;
@@ -155,9 +155,7 @@ describe('A blocked client gets its element when the voter of its node', () => {
 });
 
 it('The only voter serves reads while its disk is full, and keys keep expiring', () => {
-  const nodes = new Nodes();
-  nodes.add('n1', { keyspaces: [EVENTUAL, ON_DISK], expectNodes: 1, alone: true });
-  nodes.advance(5_000);
+  const nodes = new Nodes({ keyspaces: [EVENTUAL, ON_DISK] }).bootstrap(1, 5_000);
   const client = new StrongClient(nodes, 'n1');
   for (const command of ['SET kept value', 'SET brief value PX 2000']) expect(client.call(command)).toBe('+OK\r\n');
   nodes.drives.get('n1')!.isFull = true;
@@ -187,9 +185,7 @@ it('A follower forwards writes while the pages of a large one wait for its full 
 });
 
 it('The only voter serves reads while the pages of a large write wait for a full disk', () => {
-  const nodes = new Nodes();
-  nodes.add('n1', { keyspaces: [EVENTUAL, ON_DISK], expectNodes: 1, alone: true });
-  nodes.advance(5_000);
+  const nodes = new Nodes({ keyspaces: [EVENTUAL, ON_DISK] }).bootstrap(1, 5_000);
   fillDiskDuringCopy(nodes, 'n1');
   nodes.advance(1_000);
   expect(new StrongClient(nodes, 'n1').call('LLEN copy')).toBe(':12000\r\n');
@@ -199,7 +195,7 @@ it('With a longer request-timeout, a write outlasts a longer stall of its voter'
   const nodes = new Nodes();
   const replication = { ...DEFAULT_REPLICATION_LIMITS, requestTimeoutMs: 5_000 };
   for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, ON_DISK], replication });
-  linkAll(nodes);
+  nodes.linkAll();
   nodes.advance(5_000);
   const node = NAMES.find(name => name !== groupSeenBy(nodes, 'n1').leader)!;
   const client = new StrongClient(nodes, node);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { EVENTUAL } from '../dynamo/test-network.ts';
-import { linkAll, Nodes } from '../node/test-nodes.ts';
+import { Nodes } from '../node/test-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { groupSeenBy, ON_DISK, STRONG, StrongClient, threeStrong, votersSeenBy } from './strong-nodes.ts';
 
@@ -109,18 +109,15 @@ describe('a strong keyspace on three nodes', () => {
       nodes.advance(2_000);
       expect(other.call('INCR count')).toBe(`:${Number(before.slice(1)) + 1}\r\n`);
       nodes.add(lost, { keyspaces: [EVENTUAL, STRONG] });
-      linkAll(nodes);
+      nodes.linkAll();
       nodes.advance(10_000);
     }
     expect(new StrongClient(nodes, 'n3').call('GET count')).toBe('$1\r\n6\r\n');
   });
 
   it('serves clients of a node that is no voter, and moves the vote of a member that leaves', SLOW, () => {
-    const nodes = new Nodes();
     const names = ['n1', 'n2', 'n3', 'n4'];
-    for (const name of names) nodes.add(name, { keyspaces: [EVENTUAL, STRONG], expectNodes: 4 });
-    for (const a of names) for (const b of names) if (a < b) nodes.link(a, b);
-    nodes.advance(8_000);
+    const nodes = new Nodes({ keyspaces: [EVENTUAL, STRONG] }).bootstrap(4, 8_000);
     const voters = votersSeenBy(nodes, 'n1');
     expect(voters).toHaveLength(3);
     const outsider = names.find(name => !voters.includes(name))!;
@@ -157,7 +154,7 @@ describe('a strong keyspace on three nodes', () => {
     expect(client.call('COTERIE GROUPS BOOTSTRAP 3')).toMatch(/^-ERR the keyspace has a leader, n\d/);
     for (const lost of ['n2', 'n3']) nodes.kill(lost);
     for (const lost of ['n2', 'n3']) nodes.add(lost, { keyspaces: [EVENTUAL, STRONG] });
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(10_000);
     client.send('GET k');
     nodes.advance(3_000);
@@ -205,7 +202,7 @@ describe('a strong keyspace on three nodes', () => {
     expect(client.replies()).toBe('+OK\r\n');
     for (const lost of [leader!, other]) nodes.kill(lost);
     for (const lost of [leader!, other]) nodes.add(lost, { keyspaces: [EVENTUAL, STRONG] });
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(10_000);
     const operator = new StrongClient(nodes, left);
     expect(operator.call('COTERIE GROUPS BOOTSTRAP 3')).toBe('+OK\r\n');

@@ -1,9 +1,12 @@
 import type { ServerGroup } from '../../src/commands/ports/replication.ts';
 import type { KeyspacePolicy } from '../../src/engine-host/policy.ts';
+import { type EngineFactory, makeEngines } from '../../src/node/member/make-engines.ts';
 import type { Session } from '../../src/node/sessions/session.ts';
+import { StrongEngine } from '../../src/strong/keyspace/strong-engine.ts';
+import type { StrongKeyspace } from '../../src/strong/keyspace/strong-keyspace.ts';
+import { DEFAULT_LOG_LIMITS } from '../../src/strong/member/log-limits.ts';
 import { EVENTUAL } from '../dynamo/test-network.ts';
-import { executeAlone } from '../node/execute-alone.ts';
-import { linkAll, Nodes } from '../node/test-nodes.ts';
+import { type Command, client, Nodes } from '../node/test-nodes.ts';
 
 export const STRONG: KeyspacePolicy = {
   ...EVENTUAL,
@@ -19,11 +22,28 @@ export const ON_DISK: KeyspacePolicy = { ...STRONG, durability: 'sync' };
 
 /** Three nodes with a strong keyspace, after they have elected a leader. */
 export function threeStrong(policy = STRONG, { clusterEnabled = true } = {}): Nodes {
-  const nodes = new Nodes();
-  for (const name of ['n1', 'n2', 'n3']) nodes.add(name, { keyspaces: [EVENTUAL, policy], clusterEnabled });
-  linkAll(nodes);
-  nodes.advance(5_000);
-  return nodes;
+  return new Nodes({ keyspaces: [EVENTUAL, policy], clusterEnabled }).bootstrap(3, 5_000);
+}
+
+/** The built-in engines, with other limits for the logs of strong keyspaces. */
+export function withLogLimits(limits: typeof DEFAULT_LOG_LIMITS): EngineFactory {
+  return (options, host, counters) => {
+    const others = options.keyspaces.filter(({ policy }) => policy !== 'strong');
+    const strong = options.keyspaces.filter(({ policy }) => policy === 'strong');
+    const engines = makeEngines({ ...options, keyspaces: others }, host, counters);
+    return [
+      ...engines.filter(engine => !(engine instanceof StrongEngine)),
+      new StrongEngine(strong, host, options.replication.requestTimeoutMs, limits),
+    ];
+  };
+}
+
+/** Logs are compacted after four entries, so a voter that misses a few writes gets a snapshot. */
+export const withShortLogs = withLogLimits({ ...DEFAULT_LOG_LIMITS, compactAfterEntries: 4 });
+
+/** A node's member of the Raft group of a strong keyspace. */
+export function groupOf(nodes: Nodes, name: string, db = STRONG.db): StrongKeyspace['group'] {
+  return (nodes.node(name).cluster!.databases.get(db) as StrongKeyspace).group;
 }
 
 /** The group of the strong keyspace, as a node knows it. */
@@ -42,36 +62,24 @@ export function votersSeenBy(nodes: Nodes, name: string): readonly string[] {
 /** A client of one node that has selected the strong keyspace. */
 export class StrongClient {
   readonly session: Session;
+  readonly send: (command: Command) => boolean;
+  /** The replies that have arrived since the last call. */
+  readonly replies: () => string;
   readonly #nodes: Nodes;
   static #lastId = 0;
 
   constructor(nodes: Nodes, node: string) {
+    const { session, execute, output } = client(nodes.node(node), ++StrongClient.#lastId);
     this.#nodes = nodes;
-    const id = ++StrongClient.#lastId;
-    this.session = nodes.nodes
-      .get(node)!
-      .openSession({ id, address: 'client:1', localAddress: 'node:2', queuedBytes: 0, unreadBytes: 0 }, () => {});
-    this.send('SELECT 3');
-    this.replies();
-  }
-
-  /** @param command a list if its arguments contain spaces. */
-  send(command: string | readonly string[]): boolean {
-    const args = typeof command === 'string' ? command.split(' ') : command;
-    this.session.received(1);
-    return executeAlone(
-      this.session,
-      args.map(argument => Buffer.from(argument)),
-    );
-  }
-
-  /** The replies that have arrived since the last call. */
-  replies(): string {
-    return Buffer.concat(this.session.output.takeSegments()).toString('latin1');
+    this.session = session;
+    this.send = execute;
+    this.replies = output;
+    execute('SELECT 3');
+    output();
   }
 
   /** Sends a command and lets 200 ms pass. */
-  call(command: string | readonly string[]): string {
+  call(command: Command): string {
     this.send(command);
     this.#nodes.advance(200);
     return this.replies();

@@ -1,17 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { EVENTUAL } from '../dynamo/test-network.ts';
-import { linkAll, Nodes } from '../node/test-nodes.ts';
+import { Nodes } from '../node/test-nodes.ts';
 import { STRONG, StrongClient } from './strong-nodes.ts';
 
 const ELSEWHERE = '-ERR the watched keys are in another database';
 
 /** The replies to these commands, from a client whose watched key in database 3 has changed. */
 function afterChange(...commands: readonly string[]): string {
-  const nodes = new Nodes();
-  for (const name of ['n1', 'n2', 'n3'])
-    nodes.add(name, { keyspaces: [EVENTUAL, STRONG, { ...STRONG, db: 4, name: 'other' }] });
-  linkAll(nodes);
-  nodes.advance(5_000);
+  const nodes = new Nodes({ keyspaces: [EVENTUAL, STRONG, { ...STRONG, db: 4, name: 'other' }] }).bootstrap(3, 5_000);
   const client = new StrongClient(nodes, 'n1');
   expect(client.call('WATCH k')).toBe('+OK\r\n');
   new StrongClient(nodes, 'n2').call('SET k changed');

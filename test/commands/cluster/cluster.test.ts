@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { ServerSlotRange } from '../../../src/commands/ports/cluster.ts';
+import { type Client, newClient } from '../../node/linked-nodes.ts';
 import { decodeReplies } from '../../protocol/resp/reference-reply-decoder.ts';
-import { fakeNode } from '../fake-server.ts';
-import { FakeSession, resp3Session } from '../fake-session.ts';
+import { clientSeeing, memberView, words } from '../member-views.ts';
 
-const [n1, n2, n3] = [fakeNode(1), fakeNode(2), fakeNode(3)];
-const dead2 = fakeNode(2, { status: 'dead', linked: false });
+const [n1, n2, n3] = [memberView(1), memberView(2), memberView(3)];
+const dead2 = memberView(2, { status: 'dead', linked: false });
 
 const RANGES: readonly ServerSlotRange[] = [
   { first: 0, last: 99, nodes: [n1, n2, n3] },
@@ -22,15 +22,7 @@ const WITHOUT_2: readonly ServerSlotRange[] = [
   { first: 16383, last: 16383, nodes: [dead2] },
 ];
 
-function clusterOf(ranges: readonly ServerSlotRange[], session = new FakeSession()): FakeSession {
-  session.server.ranges = ranges;
-  return session;
-}
-
-/** The texts and numbers of a reply as a flat list. */
-function words(reply: string): string[] {
-  return reply.split('\r\n').filter(line => line !== '' && !/^[*$%~=]/.test(line));
-}
+const clusterOf = (ranges: readonly ServerSlotRange[]): Client => clientSeeing([n1, n2, n3], ranges);
 
 const ID = (number: number) => String(number).repeat(40);
 const node = (number: number) => [`10.0.0.${number}`, ':6379', ID(number)];
@@ -49,7 +41,7 @@ describe('CLUSTER SLOTS', () => {
     const one = clusterOf([{ first: 0, last: 16383, nodes: [n1] }]);
     const entry = `*3\r\n:0\r\n:16383\r\n*4\r\n$8\r\n10.0.0.1\r\n:6379\r\n$40\r\n${ID(1)}\r\n`;
     expect(one.run('CLUSTER', 'SLOTS')).toBe(`*1\r\n${entry}*0\r\n`);
-    one.connection.protocol = 3;
+    one.session.connection.protocol = 3;
     expect(one.run('CLUSTER', 'SLOTS')).toBe(`*1\r\n${entry}%0\r\n`);
   });
 
@@ -80,14 +72,9 @@ describe('CLUSTER SHARDS', () => {
   });
 
   it('describes a node with the fields that Redis has', () => {
-    const [reply] = decodeReplies(
-      Buffer.from(
-        clusterOf([{ first: 0, last: 5, nodes: [n1, fakeNode(2, { refilling: true })] }], resp3Session()).run(
-          'CLUSTER',
-          'SHARDS',
-        ),
-      ),
-    );
+    const client = clusterOf([{ first: 0, last: 5, nodes: [n1, memberView(2, { refilling: true })] }]);
+    client.run('HELLO', '3');
+    const [reply] = decodeReplies(Buffer.from(client.run('CLUSTER', 'SHARDS')));
     expect(
       JSON.stringify(reply)
         .match(/"text":"[^"]*"/g)
@@ -104,9 +91,8 @@ describe('CLUSTER SHARDS', () => {
 
 describe('CLUSTER NODES', () => {
   it('shows every member as the master of the slots whose first live replica it is', () => {
-    const session = clusterOf(RANGES);
-    session.server.members = [n1, n2, fakeNode(3, { status: 'suspect', linked: false })];
-    expect(words(session.run('CLUSTER', 'NODES')).join('')).toBe(
+    const client = clientSeeing([n1, n2, memberView(3, { status: 'suspect', linked: false })], RANGES);
+    expect(words(client.run('CLUSTER', 'NODES')).join('')).toBe(
       `${ID(1)} 10.0.0.1:6379@16379 myself,master - 0 0 1 connected 0-100 16383\n` +
         `${ID(2)} 10.0.0.2:6379@16379 master - 0 0 1 connected 101-16382\n` +
         `${ID(3)} 10.0.0.3:6379@16379 master,fail? - 0 0 1 disconnected\n`,
@@ -114,9 +100,8 @@ describe('CLUSTER NODES', () => {
   });
 
   it('marks dead members, and a member without an address', () => {
-    const session = clusterOf([]);
-    session.server.members = [n1, dead2, fakeNode(3, { status: 'unknown', client: { host: '', port: 0 } })];
-    const text = session.run('CLUSTER', 'NODES');
+    const client = clientSeeing([n1, dead2, memberView(3, { status: 'unknown', client: { host: '', port: 0 } })]);
+    const text = client.run('CLUSTER', 'NODES');
     expect(text).toContain('10.0.0.2:6379@16379 master,fail - 0 0 1 disconnected\n');
     expect(text).toContain(' :0@16379 master,fail?,noaddr - ');
   });
@@ -133,13 +118,14 @@ describe('CLUSTER INFO', () => {
 
 describe('the other commands of cluster clients', () => {
   it('get the replies of a Redis Cluster', () => {
-    const session = new FakeSession();
-    expect(session.run('CLUSTER', 'MYID')).toBe(`$40\r\n${ID(1)}\r\n`);
-    expect(session.run('CLUSTER', 'KEYSLOT', '{user1000}.following')).toBe(':3443\r\n');
-    expect(session.run('CLUSTER', 'COUNTKEYSINSLOT', '12')).toBe(':12\r\n');
-    expect(session.run('CLUSTER', 'COUNTKEYSINSLOT', '16384')).toBe('-ERR Invalid slot\r\n');
-    expect(session.run('CLUSTER', 'COUNTKEYSINSLOT', 'x')).toBe('-ERR value is not an integer or out of range\r\n');
-    for (const name of ['READONLY', 'READWRITE', 'ASKING']) expect(session.run(name)).toBe('+OK\r\n');
-    expect(session.run('CLUSTER', 'HELP')).toMatch(/^\*\d+\r\n\+CLUSTER <subcommand> \[<argument>/);
+    const client = newClient();
+    client.run('MSET', '{user1000}a', '1', '{user1000}b', '2', 'other', '3');
+    expect(client.run('CLUSTER', 'MYID')).toBe(`$40\r\n${client.server.membership.self.clusterNodeId}\r\n`);
+    expect(client.run('CLUSTER', 'KEYSLOT', '{user1000}.following')).toBe(':3443\r\n');
+    expect(client.run('CLUSTER', 'COUNTKEYSINSLOT', '3443')).toBe(':2\r\n');
+    expect(client.run('CLUSTER', 'COUNTKEYSINSLOT', '16384')).toBe('-ERR Invalid slot\r\n');
+    expect(client.run('CLUSTER', 'COUNTKEYSINSLOT', 'x')).toBe('-ERR value is not an integer or out of range\r\n');
+    for (const name of ['READONLY', 'READWRITE', 'ASKING']) expect(client.run(name)).toBe('+OK\r\n');
+    expect(client.run('CLUSTER', 'HELP')).toMatch(/^\*\d+\r\n\+CLUSTER <subcommand> \[<argument>/);
   });
 });

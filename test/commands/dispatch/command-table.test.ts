@@ -4,7 +4,8 @@ import { createCommandTable } from '../../../src/commands/all-commands.ts';
 import type { Command } from '../../../src/commands/core/command.ts';
 import { CommandTable } from '../../../src/commands/dispatch/command-table.ts';
 import { factsOf } from '../../../src/commands/syntax/command-details.ts';
-import { FakeSession } from '../fake-session.ts';
+import { Client, newClient } from '../../node/linked-nodes.ts';
+import { Nodes } from '../../node/test-nodes.ts';
 
 const table = createCommandTable();
 
@@ -103,34 +104,29 @@ describe('a key', () => {
     'COTERIE QUARANTINE DROP <key>',
   ])('has at most 512 KiB: %s', line => {
     const withKey = (key: Buffer) => line.split(' ').map(word => (word === '<key>' ? key : word));
-    expect(new FakeSession().run(...withKey(keyOf(524_289)))).toBe(TOO_LONG);
-    expect(new FakeSession().run(...withKey(keyOf(524_288)))).not.toMatch(/^-/);
+    expect(newClient().run(...withKey(keyOf(524_289)))).toBe(TOO_LONG);
+    expect(newClient().run(...withKey(keyOf(524_288)))).not.toMatch(/^-/);
   });
 
   it('has this limit, but values and other arguments may be longer', () => {
-    const session = new FakeSession();
-    expect(session.run('SET', 'k', keyOf(524_289))).toBe('+OK\r\n');
-    expect(session.run('ECHO', keyOf(524_289))).toMatch(/^\$524289\r\n/);
+    const client = newClient();
+    expect(client.run('SET', 'k', keyOf(524_289))).toBe('+OK\r\n');
+    expect(client.run('ECHO', keyOf(524_289))).toMatch(/^\$524289\r\n/);
   });
 });
 
 it('a name of half a gigabyte matches no node or backup', () => {
   const long = Buffer.alloc(536_870_900);
-  const session = new FakeSession();
+  const client = newClient({ faultCommands: true }, 3);
   const unknown = /^-ERR unknown node '': the members are n1, n2, n3\r\n$/;
-  expect(session.run('COTERIE', 'BACKUP', long)).toMatch(/^-ERR this node keeps everything in memory/);
-  expect(session.run('COTERIE', 'NODE', 'FORGET', long)).toMatch(unknown);
-  expect(session.run('COTERIE', 'NODE', 'DOWN', long)).toMatch(unknown);
-  expect(session.run('COTERIE', 'LINK', 'DOWN', 'n1', long)).toMatch(unknown);
+  expect(client.run('COTERIE', 'BACKUP', long)).toMatch(/^-ERR this node keeps everything in memory/);
+  expect(client.run('COTERIE', 'NODE', 'FORGET', long)).toMatch(unknown);
+  expect(client.run('COTERIE', 'NODE', 'DOWN', long)).toMatch(unknown);
+  expect(client.run('COTERIE', 'LINK', 'DOWN', 'n1', long)).toMatch(unknown);
 });
 
 describe('before it has authenticated, a client', () => {
-  function stranger(): FakeSession {
-    const session = new FakeSession();
-    session.run('ACL', 'SETUSER', 'default', '>secret');
-    session.connection.authenticated = false;
-    return session;
-  }
+  const stranger = (): Client => newClient({ password: 'secret' });
   const NO_AUTH = '-NOAUTH Authentication required.\r\n';
 
   it('may only use AUTH, HELLO, RESET and QUIT', () => {
@@ -148,40 +144,42 @@ describe('before it has authenticated, a client', () => {
 
   it('authenticates with the password, with or without the user', () => {
     const wrong = '-WRONGPASS invalid username-password pair or user is disabled.\r\n';
-    const session = stranger();
+    const client = stranger();
     for (const args of [['x'], ['default', 'x'], ['other', 'secret'], ['Default', 'secret'], ['']]) {
-      expect(session.run('AUTH', ...args)).toBe(wrong);
-      expect(session.connection.authenticated).toBe(false);
+      expect(client.run('AUTH', ...args)).toBe(wrong);
+      expect(client.session.connection.authenticated).toBe(false);
     }
-    expect(session.run('AUTH', 'secret')).toBe('+OK\r\n');
-    expect(session.run('GET', 'k')).toBe('$-1\r\n');
+    expect(client.run('AUTH', 'secret')).toBe('+OK\r\n');
+    expect(client.run('GET', 'k')).toBe('$-1\r\n');
     expect(stranger().run('AUTH', 'default', 'secret')).toBe('+OK\r\n');
   });
 
   it('may use HELLO only with the password', () => {
-    const session = stranger();
-    expect(session.run('HELLO', '3')).toMatch(/^-NOAUTH HELLO must be called with the client already authenticated, /);
-    expect(session.run('HELLO', '3', 'AUTH', 'default', 'x')).toMatch(/^-WRONGPASS /);
-    expect(session.connection.protocol).toBe(2);
-    expect(session.run('HELLO', '3', 'AUTH', 'default', 'secret')).toMatch(/^%7\r\n/);
-    expect(session.run('GET', 'k')).toBe('_\r\n');
+    const client = stranger();
+    expect(client.run('HELLO', '3')).toMatch(/^-NOAUTH HELLO must be called with the client already authenticated, /);
+    expect(client.run('HELLO', '3', 'AUTH', 'default', 'x')).toMatch(/^-WRONGPASS /);
+    expect(client.session.connection.protocol).toBe(2);
+    expect(client.run('HELLO', '3', 'AUTH', 'default', 'secret')).toMatch(/^%7\r\n/);
+    expect(client.run('GET', 'k')).toBe('_\r\n');
   });
 
   it('is not authenticated by a user name of half a gigabyte', () => {
     const long = Buffer.alloc(536_870_900);
-    const session = stranger();
-    expect(session.run('AUTH', long, 'secret')).toMatch(/^-WRONGPASS /);
-    expect(session.run('HELLO', '3', 'AUTH', long, 'secret')).toMatch(/^-WRONGPASS /);
-    expect(session.run('HELLO', long)).toBe('-ERR Protocol version is not an integer or out of range\r\n');
-    expect(session.run(long, long)).toMatch(/^-ERR unknown command '', with args beginning with: '' \r\n$/);
+    const client = stranger();
+    expect(client.run('AUTH', long, 'secret')).toMatch(/^-WRONGPASS /);
+    expect(client.run('HELLO', '3', 'AUTH', long, 'secret')).toMatch(/^-WRONGPASS /);
+    expect(client.run('HELLO', long)).toBe('-ERR Protocol version is not an integer or out of range\r\n');
+    expect(client.run(long, long)).toMatch(/^-ERR unknown command '', with args beginning with: '' \r\n$/);
   });
 });
 
 describe('until its cluster is bootstrapped, a node', () => {
-  function unfounded(): FakeSession {
-    const session = new FakeSession();
-    session.server.cluster = undefined;
-    return session;
+  function unfounded(): Client {
+    const nodes = new Nodes();
+    for (const name of ['n1', 'n2']) nodes.add(name);
+    nodes.linkAll();
+    nodes.advance(500);
+    return new Client(nodes, 'n1');
   }
 
   it('refuses every command with keys, and gives the reason', () => {

@@ -1,33 +1,53 @@
 import * as fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { lastOccurrences } from '../../../src/commands/core/distinct-keys.ts';
 import { halfSipHash } from '../../../src/lib/half-sip-hash.ts';
+import { DetachedValue } from '../../../src/storage/operations/detached-value.ts';
+import { NEVER } from '../../../src/storage/records/record.ts';
+import { type Client, newClient } from '../../node/linked-nodes.ts';
+import { TestSession } from '../../node/test-session.ts';
 import { SLOW } from '../../support/long.ts';
-import { FakeSession } from '../fake-session.ts';
+
+/** Records the operations that the client's commands request from now on. */
+function watchOperations({ session }: Client): readonly string[] {
+  const { keys } = session.context;
+  const calls: string[] = [];
+  for (const name of ['read', 'readAll', 'set', 'write', 'writeAll'] as const) {
+    const operation = keys[name].bind(keys) as (...args: unknown[]) => void;
+    keys[name] = (...args: unknown[]) => {
+      calls.push(Array.isArray(args[0]) ? `${name} ${args[0].length}` : name);
+      operation(...args);
+    };
+  }
+  return calls;
+}
 
 describe('a command with keys', () => {
   it('uses the fast path for a plain GET, SET or MSET of one pair', () => {
-    const session = new FakeSession();
-    session.run('SET', 'k', 'v');
-    session.run('MSET', 'k', 'w');
-    session.run('GET', 'k');
-    expect(session.keys.calls).toEqual(['set', 'set', 'read']);
+    const client = newClient();
+    const calls = watchOperations(client);
+    client.run('SET', 'k', 'v');
+    client.run('MSET', 'k', 'w');
+    client.run('GET', 'k');
+    expect(calls).toEqual(['set', 'set', 'read']);
   });
 
   it('requests the value only if the reply contains it', () => {
-    const session = new FakeSession();
-    session.run('SET', 'k', 'value');
-    expect(session.run('STRLEN', 'k')).toBe(':5\r\n');
-    expect(session.run('EXISTS', 'k', 'k')).toBe(':2\r\n');
-    expect(session.run('TYPE', 'k')).toBe('+string\r\n');
-    expect(session.run('TTL', 'k')).toBe(':-1\r\n');
+    const client = new TestSession();
+    for (const line of ['STRLEN a', 'EXISTS b b', 'TYPE c', 'TTL d']) client.execute(line);
+    for (const { operation, complete } of client.begun) {
+      expect(operation).toMatchObject({ maxValueBytes: 0 });
+      complete({ status: 'read', found: new DetachedValue(5, NEVER, undefined) });
+    }
+    expect(client.output()).toBe(':5\r\n:2\r\n+string\r\n:-1\r\n');
   });
 
   it('writes a key that occurs twice only once, with its last value', () => {
-    const session = new FakeSession();
-    expect(session.run('MSET', 'a', '1', 'b', '2', 'a', '3')).toBe('+OK\r\n');
-    expect(session.run('DEL', 'a', 'b', 'a', 'c')).toBe(':2\r\n');
-    expect(session.keys.calls).toEqual(['writeAll 2', 'writeAll 3']);
+    const client = newClient();
+    const calls = watchOperations(client);
+    expect(client.run('MSET', 'a', '1', 'b', '2', 'a', '3')).toBe('+OK\r\n');
+    expect(client.run('DEL', 'a', 'b', 'a', 'c')).toBe(':2\r\n');
+    expect(calls).toEqual(['writeAll 2', 'writeAll 3']);
   });
 
   it('finds the last occurrence of each key like a Map', async () => {
@@ -65,21 +85,21 @@ describe('a command with keys', () => {
       ['SET', 'k', 'v', 'NX'],
       ['STRLEN', 'k'],
     ];
-    const [atOnce, later] = [new FakeSession(), new FakeSession(true)];
-    const expected = lines.map(line => atOnce.run(...line)).join('');
-    for (const line of lines) later.start(...line);
-    expect(Buffer.concat(later.reply.takeSegments()).toString()).toBe('');
-    expect(later.settle()).toBe(expected);
+    const [atOnce, later] = [newClient(), newClient({ defaultKeyspace: 1 }, 3)];
+    for (const line of lines) {
+      later.send(line);
+      expect(later.received()).toBe('');
+      later.nodes.settle();
+      expect(later.received()).toBe(atOnce.call(line.join(' ')));
+    }
   });
 
   it('rounds the remaining time to the nearest second, and never below 0', () => {
-    const session = new FakeSession();
-    let nowMs = 1_800_000_000_000;
-    session.server.wallMs = () => nowMs;
-    session.run('SET', 'k', 'v', 'PX', '10000');
+    const client = newClient();
+    client.run('SET', 'k', 'v', 'PX', '10000');
     const left = (afterMs: number) => {
-      nowMs = 1_800_000_000_000 + afterMs;
-      return [session.run('PTTL', 'k'), session.run('TTL', 'k')];
+      client.nodes.wallOffsetsMs.set('n1', afterMs);
+      return [client.run('PTTL', 'k'), client.run('TTL', 'k')];
     };
     expect(left(0)).toEqual([':10000\r\n', ':10\r\n']);
     expect(left(500)).toEqual([':9500\r\n', ':10\r\n']);
@@ -90,22 +110,23 @@ describe('a command with keys', () => {
   });
 
   it('accepts times up to the end of the safe integers, and returns them exactly', () => {
-    const session = new FakeSession();
-    session.server.wallMs = () => 0.5;
-    expect(session.run('SET', 'k', 'v', 'PXAT', '9007199254740991')).toBe('+OK\r\n');
-    expect(session.run('PTTL', 'k')).toBe(':9007199254740990\r\n');
-    expect(session.run('SET', 'k', 'v', 'PXAT', '9007199254740992')).toBe(
+    const client = newClient();
+    client.server.wallMs = () => 0.5;
+    expect(client.run('SET', 'k', 'v', 'PXAT', '9007199254740991')).toBe('+OK\r\n');
+    expect(client.run('PTTL', 'k')).toBe(':9007199254740990\r\n');
+    expect(client.run('SET', 'k', 'v', 'PXAT', '9007199254740992')).toBe(
       "-ERR invalid expire time in 'set' command\r\n",
     );
-    expect(session.run('EXPIRE', 'k', '9007199254741')).toBe("-ERR invalid expire time in 'expire' command\r\n");
+    expect(client.run('EXPIRE', 'k', '9007199254741')).toBe("-ERR invalid expire time in 'expire' command\r\n");
   });
 
   it('expires a key at once for a time before 1970, instead of removing its expiry', () => {
-    const session = new FakeSession();
-    session.run('SET', 'k', 'v');
-    const now = session.server.wallMs();
-    expect(session.run('PEXPIRE', 'k', String(-now))).toBe(':1\r\n');
-    expect(session.keys.held.get('k')?.expiryAtMs).toBe(1);
-    expect(session.run('EXISTS', 'k')).toBe(':0\r\n');
+    const client = newClient();
+    client.run('SET', 'k', 'v');
+    const now = client.server.wallMs();
+    const write = vi.spyOn(client.session.context.keys, 'write');
+    expect(client.run('PEXPIRE', 'k', String(-now))).toBe(':1\r\n');
+    expect(write.mock.lastCall![1]).toMatchObject({ atMs: 1 });
+    expect(client.run('EXISTS', 'k')).toBe(':0\r\n');
   });
 });

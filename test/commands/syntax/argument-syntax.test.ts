@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { createCommandTable } from '../../../src/commands/all-commands.ts';
 import { arityOf, parseUsage } from '../../../src/commands/syntax/argument-syntax.ts';
-import { FakeSession } from '../fake-session.ts';
+import { newClient } from '../../node/linked-nodes.ts';
 
 describe('The usage of a command', () => {
   it('has choices, tokens, groups and repetitions', () => {
@@ -51,11 +51,11 @@ describe('The usage of a command', () => {
 
   it('is in HELP, above the summary', () => {
     const lines = '+GET [<count>]\r\n+    Show the latest slow commands: 10 by default, all for -1.\r\n+LEN\r\n';
-    expect(new FakeSession().run('SLOWLOG', 'HELP')).toContain(lines);
+    expect(newClient().run('SLOWLOG', 'HELP')).toContain(lines);
   });
 
   it('is in COMMAND DOCS in the format of Redis', () => {
-    const reply = new FakeSession().run('COMMAND', 'DOCS', 'get');
+    const reply = newClient().run('COMMAND', 'DOCS', 'get');
     const key =
       '*8\r\n$4\r\nname\r\n$3\r\nkey\r\n$4\r\ntype\r\n$3\r\nkey\r\n$12\r\ndisplay_text\r\n$3\r\nkey\r\n$14\r\nkey_spec_index\r\n:0\r\n';
     expect(reply.endsWith(`$9\r\narguments\r\n*1\r\n${key}`)).toBe(true);

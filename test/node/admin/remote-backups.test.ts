@@ -3,7 +3,7 @@ import type { BackupResult } from '../../../src/lib/ports/disk.ts';
 import { parseBackupMessage } from '../../../src/node/messages/backup-messages.ts';
 import { EVENTUAL } from '../../dynamo/test-network.ts';
 import { SLOW } from '../../support/long.ts';
-import { client, linkAll, Nodes } from '../test-nodes.ts';
+import { client, Nodes } from '../test-nodes.ts';
 
 /** Three nodes with disks, whose backups finish when the test completes them, and a client of n1. */
 function setUp() {
@@ -16,7 +16,7 @@ function setUp() {
       { backups: { make: (_, done) => void running.push(done), setAside() {} } },
     );
   nodes.advance(100);
-  linkAll(nodes);
+  nodes.linkAll();
   nodes.advance(3_000);
   const session = client(nodes.nodes.get('n1')!);
   const replyAfter = (ms: number): string => {

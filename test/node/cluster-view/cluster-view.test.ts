@@ -36,12 +36,7 @@ class RedisView extends ShardedNodes {
   }
 
   on({ name, client }: ClusterEndpoint): Client {
-    return new Client(
-      this,
-      name,
-      false,
-      REPLICA_PORTS.find(port => port === client.port),
-    );
+    return new Client(this, name, { replicaPort: REPLICA_PORTS.find(port => port === client.port) });
   }
 
   onMasters(line: string): readonly string[] {
@@ -196,7 +191,7 @@ describe('In the default view', () => {
   });
 
   it('a node without a cluster sends no empty map', () => {
-    const client = new LinkedNodes({ expectNodes: 3 }, undefined, 1).client('n1');
+    const client = new LinkedNodes({ expectNodes: 3, alone: false }, undefined, 1).client('n1');
     for (const name of ['SLOTS', 'SHARDS', 'NODES']) expect(client.call(`CLUSTER ${name}`)).toMatch(/^-CLUSTERDOWN/);
   });
 

@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { usersOfOneNode } from '../../commands/users-of-one-node.ts';
+import { newClient } from '../linked-nodes.ts';
 import { TestSession } from '../test-session.ts';
 
 describe('A client connection', () => {
   it('begins in the default keyspace, with its R and W', () => {
-    const { connection } = new TestSession({ initial: { db: 1, user: usersOfOneNode().default } }).session;
+    const { connection } = newClient({ defaultKeyspace: 1 }, 3).session;
     expect([connection.db, connection.selected.readNeed, connection.selected.writeNeed]).toEqual([1, 2, 2]);
     expect(connection.selected.consistency).toEqual({ read: 'quorum', write: 'quorum' });
   });
 
   it('selects only keyspaces that exist, and then loses its own R and W', () => {
-    const { connection } = new TestSession().session;
+    const { connection } = newClient({}, 3).session;
     connection.selected.setConsistency('write', 'all');
     expect([connection.selected.readNeed, connection.selected.writeNeed]).toEqual([1, 3]);
     expect(connection.selected.select(7)).toBe(false);
@@ -20,7 +20,7 @@ describe('A client connection', () => {
   });
 
   it("uses the keyspace's R or W again when its own is removed", () => {
-    const { connection } = new TestSession().session;
+    const { connection } = newClient({}, 3).session;
     connection.selected.setConsistency('read', 3);
     expect(connection.selected.consistency).toEqual({ read: 3, write: 'one' });
     connection.selected.setConsistency('read', undefined);
@@ -28,7 +28,7 @@ describe('A client connection', () => {
   });
 
   it('is reset by RESET: name, protocol, keyspace, authentication, R and W', () => {
-    const { connection } = new TestSession({ initial: { db: 0, user: usersOfOneNode('secret').default } }).session;
+    const { connection } = newClient({ password: 'secret' }, 3).session;
     connection.name = 'x';
     connection.protocol = 3;
     connection.authenticated = true;

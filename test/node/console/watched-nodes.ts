@@ -21,8 +21,7 @@ const BACKUPS: Backups = {
 
 /** Nodes n1, n2, … with an open console. */
 export class WatchedNodes extends Nodes {
-  readonly #options: Partial<NodeOptions>;
-  readonly #optionsOf: (name: string) => Partial<NodeOptions>;
+  readonly #dbs: readonly number[];
   #lastClientId = 0;
 
   constructor(
@@ -30,16 +29,15 @@ export class WatchedNodes extends Nodes {
     size = 3,
     optionsOf = (_name: string): Partial<NodeOptions> => ({}),
   ) {
-    super();
-    this.#optionsOf = optionsOf;
-    this.#options = { keyspaces, expectNodes: size };
+    super(name => ({ keyspaces, expectNodes: size, ...optionsOf(name) }));
+    this.#dbs = keyspaces.map(({ db }) => db);
     this.start(...Array.from({ length: size }, (_, i) => `n${i + 1}`));
     this.advance(3_000);
   }
 
   /** Starts nodes, lets them read their disks, and links them with all others. */
   start(...names: readonly string[]): void {
-    for (const name of names) this.add(name, { ...this.#options, ...this.#optionsOf(name) }, { backups: BACKUPS });
+    for (const name of names) this.add(name, {}, { backups: BACKUPS });
     this.advance(20);
     const all = [...this.nodes.keys()];
     for (const a of names) for (const b of all) if (!names.includes(b) || a < b) this.link(a, b);
@@ -80,7 +78,7 @@ export class WatchedNodes extends Nodes {
 
   /** The databases in which a client of this node fails to read or to write a key. */
   failing(name = 'n1'): readonly number[] {
-    const dbs = this.#options.keyspaces!.map(({ db }) => db);
+    const dbs = this.#dbs;
     const commands = dbs.flatMap(db => [[db, 'GET probe'] as const, [db, 'SET probe v'] as const]);
     const replies = this.replies(name, commands);
     return dbs.filter(db => commands.some(([of], i) => of === db && !/^[+$]/.test(replies[i]!)));

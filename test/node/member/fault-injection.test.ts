@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { FaultInjector } from '../../../src/node/member/fault-injection.ts';
 import { leaderlessOf } from '../../../src/sim/checkers/stored-keyspace.ts';
-import { client, linkAll, Nodes, three } from '../test-nodes.ts';
+import { client, Nodes, three } from '../test-nodes.ts';
 
 function statuses(nodes: Nodes, seenBy: string): Record<string, string | undefined> {
   const node = nodes.nodes.get(seenBy)!;
@@ -89,10 +89,7 @@ describe('A node that is to be isolated', () => {
   });
 
   it('ignores the fault command if its fault-commands setting is off', () => {
-    const nodes = new Nodes();
-    for (const name of ['n1', 'n2', 'n3']) nodes.add(name, { faultCommands: name !== 'n3' });
-    linkAll(nodes);
-    nodes.advance(3_000);
+    const nodes = new Nodes(name => ({ faultCommands: name !== 'n3' })).bootstrap();
     run(nodes, 'n1', 'COTERIE NODE DOWN n3');
     expect(nodes.nodes.get('n1')!.member.faults.activeCount).toBe(1);
     expect(nodes.nodes.get('n3')!.member.faults.activeCount).toBe(0);

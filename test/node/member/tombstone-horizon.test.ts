@@ -5,7 +5,7 @@ import type { Node } from '../../../src/node/node.ts';
 import type { NodeOptions } from '../../../src/node/options/node-options.ts';
 import { EVENTUAL, QUORUM } from '../../dynamo/test-network.ts';
 import { SLOW } from '../../support/long.ts';
-import { client, linkAll, type Nodes, three } from '../test-nodes.ts';
+import { client, type Nodes, three } from '../test-nodes.ts';
 
 const HORIZON_MS = 20_000;
 const OPTIONS: Partial<NodeOptions> = {
@@ -69,7 +69,7 @@ describe('When expired keys fill the memory while a node is down', () => {
 
     expect(say(nodes, n3, 'SET only-here v')).toBe('+OK\r\n');
     nodes.lost = () => false;
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(5_000);
     expect(say(nodes, n1, 'GET k')).toBe('$-1\r\n');
     expect(nodes.logged).toContain(
@@ -121,7 +121,7 @@ describe('When a partition heals after more than the horizon', () => {
     nodes.advance(HORIZON_MS - 2_000);
     expect(membersOf(n1)).toEqual(['n1', 'n2', 'n3']);
     nodes.lost = () => false;
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(2 * HORIZON_MS);
     expect(membersOf(n1)).toEqual(['n1', 'n2', 'n3']);
     expect(say(nodes, n1, 'GET only-here')).toBe('$1\r\nv\r\n');

@@ -25,7 +25,7 @@ class Cluster extends LinkedNodes {
 
   constructor(count = 3, keyspaces = KEYSPACES) {
     const disk = { ...DEFAULT_DISK, salvages: false };
-    super({ keyspaces, disk, alone: count === 1 }, undefined, count);
+    super({ keyspaces, disk }, undefined, count);
     this.disk = disk;
     this.inAll('n1', 'SET k v');
     this.advance(2_000);

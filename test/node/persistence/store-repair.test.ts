@@ -38,7 +38,7 @@ class DamagedNodes extends LinkedNodes {
   #twin: SimulatedStore | undefined;
 
   constructor(options: Partial<NodeOptions> = {}, count = 1) {
-    super({ keyspaces: KEYSPACES, alone: count === 1, ...options }, undefined, count);
+    super({ keyspaces: KEYSPACES, ...options }, undefined, count);
     const { apply } = SimulatedStore.prototype;
     const twinOf = (store: SimulatedStore) => (store.entries === this.#entries ? this.#twin : undefined);
     plant(SimulatedStore.prototype, 'apply', {

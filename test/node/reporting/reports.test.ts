@@ -144,9 +144,8 @@ describe('The load', () => {
   });
 
   it('keeps the latency of each minute for an hour', () => {
-    const nodes = new Nodes();
-    const node = nodes.add('n1', { alone: true, expectNodes: 1 });
-    nodes.advance(2_000);
+    const nodes = new Nodes().bootstrap(1, 2_000);
+    const node = nodes.node('n1');
     const minutes = () => node.reports.stateOf('n1').report!.keyspaces[0]!.p99MicrosByMinute;
     const pass = (count: number): void => {
       for (let minute = 0; minute < count; minute++) {

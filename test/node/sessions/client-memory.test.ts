@@ -71,7 +71,7 @@ it.each([
   [3, 'ECHO', /^\$524288/],
   [1, 'SET k', /^\+OK/],
 ])('With %i nodes, %s of a sixteenth of the working memory in database 0 gives %s', (count, command, reply) => {
-  const nodes = new LinkedNodes({ alone: count === 1 }, undefined, count);
+  const nodes = new LinkedNodes({}, undefined, count);
   nodes.nodes.get('n1')!.workingMemory.limits = LIMITS;
   expect(nodes.client('n1').call(`${command} ${'x'.repeat(MIB / 2)}`)).toMatch(reply);
 });

@@ -7,13 +7,10 @@ import { StoredValue } from '../../../src/storage/operations/stored-value.ts';
 import { NEVER } from '../../../src/storage/records/record.ts';
 import { SLOW } from '../../support/long.ts';
 import { executeAlone } from '../execute-alone.ts';
-import { TestSession } from '../test-session.ts';
-
-const value = (text: string) =>
-  ({ status: 'read', found: new DetachedValue(text.length, NEVER, Buffer.from(text)) }) as const;
+import { TestSession, value } from '../test-session.ts';
 
 function plant(client: TestSession, key: string, content: string | undefined, db = 0, expiryAtMs = NEVER): void {
-  const { store } = client.keyspaces.get(db)!;
+  const { store } = client.keyspace(db);
   const bytes = Buffer.from(key);
   const body = content === undefined ? undefined : Buffer.from(content);
   store.putValue(slotOf(bytes), store.hashOf(bytes), bytes, body, 1000, 0, expiryAtMs);
@@ -48,7 +45,7 @@ describe('A read', () => {
     client.execute('SELECT 1');
     client.execute('GET k');
     expect(client.begun[0]!.operation).toMatchObject({ need: 'quorum', db: 1 });
-    client.keyspaces.get(0)!.beginRebuild();
+    client.keyspace(0).beginRebuild();
     plant(client, 'l', 'v', 0);
     client.execute('SELECT 0');
     client.execute('GET l');
@@ -312,7 +309,7 @@ describe('MGET', () => {
   it('reads a long value from its own store only once', () => {
     const client = new TestSession();
     const key = Buffer.from('k');
-    const { store } = client.keyspaces.get(0)!;
+    const { store } = client.keyspace(0);
     client.execute('MGET k l');
     store.putValue(slotOf(key), store.hashOf(key), key, Buffer.alloc(5 * MIB), 1000, 0, NEVER);
     const ref = store.find(slotOf(key), store.hashOf(key), key);

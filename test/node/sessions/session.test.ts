@@ -1,14 +1,8 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { CommandFailures } from '../../../src/commands/dispatch/command-failures.ts';
-import { DetachedValue } from '../../../src/storage/operations/detached-value.ts';
 import { READ_NOTHING, WRITTEN } from '../../../src/storage/operations/outcome.ts';
-import { NEVER } from '../../../src/storage/records/record.ts';
-import { FakeServer } from '../../commands/fake-server.ts';
-import { usersOfOneNode } from '../../commands/users-of-one-node.ts';
-import { TestSession } from '../test-session.ts';
-
-const value = (text: string) =>
-  ({ status: 'read', found: new DetachedValue(text.length, NEVER, Buffer.from(text)) }) as const;
+import { Nodes } from '../test-nodes.ts';
+import { TestSession, value } from '../test-session.ts';
 
 describe('The order of commands on a connection', () => {
   it('is also the order of the replies, whatever the order in which the operations are decided', () => {
@@ -118,6 +112,8 @@ describe('The order of commands on a connection', () => {
   it.each([1, 1100])('lets a transaction finish after a command with %i members has thrown', count => {
     const failures = { report: () => 'ERR internal error' } as unknown as CommandFailures;
     const client = new TestSession({ failures });
+    // A loader's commands run one by one. Those of other clients would fail together, as one slot transaction.
+    client.session.connection.isLoader = true;
     vi.spyOn(client, 'run').mockImplementationOnce(() => {
       throw new Error('planted');
     });
@@ -172,9 +168,9 @@ describe('Progress', () => {
   });
 
   it('is reported for a deferred reply only if its command has returned', () => {
-    const server = new FakeServer();
-    const client = new TestSession({ server });
-    server.defer = () => client.session.defer();
+    const client = new TestSession();
+    const { server } = client.environment;
+    server.explain = (_db, _key, _what, done) => done([]);
     client.execute('COTERIE EXPLAIN k');
     expect(client.output()).not.toBe('');
     expect(client.progress).toBe(0);
@@ -192,14 +188,18 @@ describe('Progress', () => {
 
 describe('Before bootstrap', () => {
   it('commands with keys are refused with the reason; R and W are resolved afterwards', () => {
-    const server = new FakeServer();
-    const client = new TestSession({ server, initial: { db: 1, user: usersOfOneNode().default } }, false);
-    server.cluster = undefined;
+    const nodes = new Nodes();
+    for (const name of ['n1', 'n2']) nodes.add(name);
+    nodes.linkAll();
+    nodes.advance(500);
+    const client = new TestSession({ initial: { db: 1, user: nodes.node('n1').users.default } }, nodes);
     client.execute('GET k');
     expect(client.output()).toBe('-CLUSTERDOWN The cluster has not been bootstrapped: 2 of 3 members seen\r\n');
     expect(client.session.connection.selected.readNeed).toBe(1);
-    server.cluster = { id: 'c1', epoch: 1, size: 3 };
-    client.found();
+    nodes.add('n3');
+    nodes.linkAll();
+    nodes.advance(3_000);
+    client.interceptOperations();
     client.execute('MGET k');
     expect(client.begun[0]!.operation.need).toBe('quorum');
   });

@@ -36,7 +36,7 @@ describe('The plain SETs of one socket read', () => {
     client.setsHere = true;
     pipeline(client, 'SET local 3');
     client.begun[1]!.complete(WRITTEN);
-    client.nowMs += 150;
+    client.nodes.nowMs += 150;
     client.begun[0]!.complete(WRITTEN);
     expect(client.environment.slowLog.length).toBe(1);
   });

@@ -1,12 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { SlowLog } from '../../../src/node/sessions/slow-log.ts';
-import { FakeConnection } from '../../commands/fake-connection.ts';
 import { elements, textOf } from '../../compatibility/replies.ts';
 import { EVENTUAL } from '../../dynamo/test-network.ts';
 import { STRONG } from '../../strong/strong-nodes.ts';
+import { newClient } from '../linked-nodes.ts';
 import { client, three } from '../test-nodes.ts';
-
-const CLIENT = new FakeConnection();
 
 /** The commands in a reply to `SLOWLOG GET`. */
 function argumentsIn(reply: string): string[] {
@@ -77,10 +75,11 @@ describe('SLOWLOG', () => {
 
   it('keeps the latest commands, and truncates long ones', () => {
     const log = new SlowLog();
+    const { connection } = newClient().session;
     log.maxLength = 2;
-    for (const name of ['a', 'b', 'c']) log.add([Buffer.from(name)], 20, 0, CLIENT);
+    for (const name of ['a', 'b', 'c']) log.add([Buffer.from(name)], 20, 0, connection);
     expect(log.latest(10).map(({ id, args }) => `${id} ${args}`)).toEqual(['2 c', '1 b']);
-    log.add([Buffer.alloc(130, 'x'), ...Array.from({ length: 40 }, () => Buffer.from('y'))], 20, 0, CLIENT);
+    log.add([Buffer.alloc(130, 'x'), ...Array.from({ length: 40 }, () => Buffer.from('y'))], 20, 0, connection);
     const { args } = log.latest(1)[0]!;
     expect([args.length, String(args[0]), String(args.at(-1))]).toEqual([
       32,

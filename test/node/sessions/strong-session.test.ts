@@ -6,8 +6,7 @@ import type { StrongRequest } from '../../../src/engine-host/strong-request.ts';
 import { WorkingMemory } from '../../../src/lib/working-memory.ts';
 import type { ClientConnection } from '../../../src/node/connection/client-connection.ts';
 import { StrongSession } from '../../../src/node/sessions/strong-session.ts';
-import { FakeServer } from '../../commands/fake-server.ts';
-import { usersOfOneNode } from '../../commands/users-of-one-node.ts';
+import { Nodes } from '../test-nodes.ts';
 import { testReplyQueue } from './test-reply-queue.ts';
 
 /** A session with a keyspace in which no key exists, and the requests that arrive there. */
@@ -18,21 +17,15 @@ function sessionOnNothing() {
     const keys = request.commands[0]!.length - 1;
     request.complete(Buffer.from(`*${keys}\r\n${':0\r\n'.repeat(keys)}`));
   };
+  const { server, users } = new Nodes().add('n1');
   const replies = testReplyQueue();
   const connection = {
     protocol: 2,
     db: 0,
     selected: { strong: { commands: { openQueue: () => ({ submit }) } } },
-    user: usersOfOneNode().default,
+    user: users.default,
   } as unknown as ClientConnection;
-  const session = new StrongSession(
-    connection,
-    replies,
-    { isCongested: false },
-    () => {},
-    new FakeServer(),
-    new WorkingMemory(),
-  );
+  const session = new StrongSession(connection, replies, { isCongested: false }, () => {}, server, new WorkingMemory());
   return { session, requests, output: () => Buffer.concat(replies.ready.takeSegments()).toString() };
 }
 

@@ -12,7 +12,7 @@ const KEYSPACES = [EVENTUAL, QUORUM, MIRROR];
 /** Nodes with the keyspaces that have CRDT collections. */
 export class CrdtNodes extends LinkedNodes {
   constructor(count = 3, options: Partial<NodeOptions> = {}) {
-    super({ keyspaces: KEYSPACES, alone: count === 1, ...options }, undefined, count);
+    super({ keyspaces: KEYSPACES, ...options }, undefined, count);
   }
 
   static onDisks(more: Partial<KeyspacePolicy> = {}, count = 3): CrdtNodes {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { EVENTUAL } from '../../dynamo/test-network.ts';
-import { linkAll, type Nodes } from '../../node/test-nodes.ts';
+import type { Nodes } from '../../node/test-nodes.ts';
 import { groupSeenBy, ON_DISK, STRONG, StrongClient, threeStrong } from '../../strong/strong-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 
@@ -28,7 +28,7 @@ describe('A library of functions in a strong keyspace', () => {
     for (const killed of [[], ...NAMES.map(name => [name]), NAMES]) {
       for (const name of killed) nodes.kill(name);
       for (const name of killed) nodes.add(name, { keyspaces: [EVENTUAL, ON_DISK] });
-      linkAll(nodes);
+      nodes.linkAll();
       nodes.advance(5_000);
       for (const name of NAMES) {
         const client = new StrongClient(nodes, name);
@@ -49,12 +49,12 @@ describe('A library of functions in a strong keyspace', () => {
     nodes.drives.delete('n3');
     nodes.advance(2_000);
     nodes.add('n3', { keyspaces: [EVENTUAL, ON_DISK] });
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(20_000);
     // What it has written to its disk.
     nodes.kill('n3');
     nodes.add('n3', { keyspaces: [EVENTUAL, ON_DISK] });
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(5_000);
     nodes.kill('n1');
     nodes.advance(3_000);

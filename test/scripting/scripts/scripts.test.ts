@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest';
 import { sha1Hex } from '../../../src/lib/sha.ts';
 import { EVENTUAL } from '../../dynamo/test-network.ts';
 import type { Nodes } from '../../node/test-nodes.ts';
-import { linkAll } from '../../node/test-nodes.ts';
 import { STRONG, StrongClient, threeStrong } from '../../strong/strong-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 
@@ -48,7 +47,7 @@ describe('A script in a strong keyspace', () => {
       const killed = restarted === 'all' ? NAMES : [restarted];
       for (const name of killed) nodes.kill(name);
       for (const name of killed) nodes.add(name, { keyspaces: [EVENTUAL, ON_DISK] });
-      linkAll(nodes);
+      nodes.linkAll();
       nodes.advance(5_000);
       for (const name of NAMES) {
         const client = new StrongClient(nodes, name);
@@ -68,7 +67,7 @@ describe('A script in a strong keyspace', () => {
     nodes.kill('n3');
     nodes.advance(2_000);
     nodes.add('n3', { keyspaces: [EVENTUAL, STRONG] });
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(20_000);
     nodes.kill('n1');
     nodes.advance(3_000);

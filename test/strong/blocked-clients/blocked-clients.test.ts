@@ -1,13 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { BlockedClients } from '../../../src/strong/keyspace/blocked-clients/blocked-clients.ts';
-import type { StrongKeyspace } from '../../../src/strong/keyspace/strong-keyspace.ts';
 import { RECORD_TTL_MS } from '../../../src/strong/machine/blocked-clients/undoable-pops.ts';
 import { WaitQueue } from '../../../src/strong/shard/blocked-clients/wait-queue.ts';
 import { INTERNAL_INDEX } from '../../../src/types/dataset/databases.ts';
 import type { Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
-import { groupSeenBy, STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
+import { groupOf, groupSeenBy, STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const popped = (key: string, element: string): string =>
@@ -306,7 +305,7 @@ describe('Blocked clients', () => {
 
   it('leave no undo record behind, and none that clients can see', () => {
     const nodes = threeStrong();
-    const { databases } = (nodes.nodes.get('n1')!.cluster!.databases.get(3) as StrongKeyspace).group.machine;
+    const { databases } = groupOf(nodes, 'n1').machine;
     const client = new StrongClient(nodes, 'n1');
     for (const command of ['RPUSH jobs 1', 'BLPOP jobs 0']) client.call(command);
     expect(databases.at(INTERNAL_INDEX).store.accounts.keyCount).toBe(1);

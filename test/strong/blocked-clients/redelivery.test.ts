@@ -7,7 +7,7 @@ import { RECORD_TTL_MS } from '../../../src/strong/machine/blocked-clients/undoa
 import { internalRequest } from '../../../src/strong/machine/requests/internal-request.ts';
 import { GRACE_MS, Redelivery } from '../../../src/strong/shard/blocked-clients/redelivery.ts';
 import { EVENTUAL } from '../../dynamo/test-network.ts';
-import { linkAll, type Nodes } from '../../node/test-nodes.ts';
+import type { Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { groupSeenBy, ON_DISK, STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
@@ -115,7 +115,7 @@ describe('With redelivery-window, an element that a client has popped', () => {
     for (const name of NAMES) nodes.kill(name);
     nodes.advance(2 * RECORD_TTL_MS);
     for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, POLICY] });
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(UNTIL_BACK_MS + 3_000);
     expect(words(new StrongClient(nodes, 'n2').call('LRANGE jobs 0 -1'))).toBe('a b c');
   });

@@ -1,14 +1,14 @@
 // @module-tag slow
+
 import { describe, expect, it } from 'vitest';
-import type { StrongKeyspace } from '../../../src/strong/keyspace/strong-keyspace.ts';
 import { GRACE_MS } from '../../../src/strong/shard/blocked-clients/redelivery.ts';
 import type { Databases } from '../../../src/types/dataset/databases.ts';
 import { EVENTUAL } from '../../dynamo/test-network.ts';
 import { Nodes } from '../../node/test-nodes.ts';
-import { groupSeenBy, STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
+import { groupOf, groupSeenBy, STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
 
 function databasesOn(nodes: Nodes, name: string): Databases {
-  return (nodes.nodes.get(name)!.cluster!.databases.get(STRONG.db) as StrongKeyspace).group.machine.databases;
+  return groupOf(nodes, name).machine.databases;
 }
 
 function range(length: number): number[] {
@@ -68,9 +68,7 @@ describe('While long entries follow each other without a gap, the leader', () =>
 describe('Active expiry', () => {
   /** A single node on which every database has a key and a field that expire much later. */
   function nodeWithTtlsEverywhere(): { nodes: Nodes; client: StrongClient } {
-    const nodes = new Nodes();
-    nodes.add('n1', { expectNodes: 1, alone: true, keyspaces: [EVENTUAL, { ...STRONG, lastDb: 15 }] });
-    nodes.advance(3_000);
+    const nodes = new Nodes({ keyspaces: [EVENTUAL, { ...STRONG, lastDb: 15 }] }).bootstrap(1, 3_000);
     const client = new StrongClient(nodes, 'n1');
     for (let db = 15; db >= STRONG.db; db--)
       for (const command of [`SELECT ${db}`, 'SET key v EX 1000', 'HSETEX hash EX 1000 FIELDS 1 f v'])

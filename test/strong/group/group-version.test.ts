@@ -1,26 +1,21 @@
 import { describe, expect, it } from 'vitest';
 import { knownCommand } from '../../../src/commands/execution/command-lookup.ts';
 import { type LogVersion, NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
-import type { StrongKeyspace } from '../../../src/strong/keyspace/strong-keyspace.ts';
-import type { Group } from '../../../src/strong/member/group.ts';
 import { EVENTUAL } from '../../dynamo/test-network.ts';
-import { asRelease080, linkAll, Nodes } from '../../node/test-nodes.ts';
+import { asRelease080, Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { ShardedNodes } from '../shards/sharded-nodes.ts';
-import { STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
+import { groupOf, STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const ON_DISK = { ...STRONG, durability: 'sync' } as const;
 
 /** Three nodes, of which n3 still runs version 0.8.0. */
 function duringUpgrade(): Nodes {
-  const nodes = new Nodes();
+  const nodes = new Nodes({ keyspaces: [EVENTUAL, ON_DISK] });
   nodes.outdated.add('n3');
-  for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, ON_DISK] });
-  linkAll(nodes);
-  nodes.advance(5_000);
-  return nodes;
+  return nodes.bootstrap(3, 5_000);
 }
 
 /** Whether a write through this node gets an entry of the newest version. */
@@ -32,10 +27,6 @@ function runsNewest(nodes: Nodes, name: string): boolean {
 /** For this test, the command counts as introduced by this log version. */
 function introduce(command: string, version: number = NEWEST_VERSION): void {
   plant(knownCommand(command.split(' ').map(word => Buffer.from(word)))!.definition, 'logVersion', { value: version });
-}
-
-function groupOf(nodes: Nodes, name: string): Group {
-  return (nodes.nodes.get(name)!.cluster!.databases.get(3) as StrongKeyspace).group;
 }
 
 /** Ends the upgrade without a restart, whose elections would write to every shard. */

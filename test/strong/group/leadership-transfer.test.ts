@@ -28,11 +28,8 @@ it('A leader that stops gracefully transfers leadership first, so clients hardly
 });
 
 it('A leader that leaves the cluster transfers leadership first', SLOW, () => {
-  const nodes = new Nodes();
   const names = ['n1', 'n2', 'n3', 'n4'];
-  for (const name of names) nodes.add(name, { keyspaces: [EVENTUAL, STRONG], expectNodes: 4 });
-  for (const a of names) for (const b of names) if (a < b) nodes.link(a, b);
-  nodes.advance(8_000);
+  const nodes = new Nodes({ keyspaces: [EVENTUAL, STRONG] }).bootstrap(4, 8_000);
   const leader = groupSeenBy(nodes, 'n1').leader!;
   const client = new StrongClient(nodes, names.find(name => name !== leader)!);
   nodes.nodes.get(leader)!.member.ringChanges!.leave(leader, () => {});

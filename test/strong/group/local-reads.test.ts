@@ -205,11 +205,8 @@ describe('With reads: local', () => {
   });
 
   it('a leader that pauses often still replaces a voter', SLOW, () => {
-    const nodes = new Nodes();
     const names = ['n1', 'n2', 'n3', 'n4'];
-    for (const name of names) nodes.add(name, { keyspaces: [EVENTUAL, LOCAL], expectNodes: 4 });
-    for (const a of names) for (const b of names) if (a < b) nodes.link(a, b);
-    nodes.advance(5_000);
+    const nodes = new Nodes({ keyspaces: [EVENTUAL, LOCAL] }).bootstrap(4, 5_000);
     const leader = groupSeenBy(nodes, 'n1').leader!;
     const leaving = votersSeenBy(nodes, leader).find(name => name !== leader)!;
     nodes.nodes.get(leaving)!.member.ringChanges!.leave(leaving, () => {});

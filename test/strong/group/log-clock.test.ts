@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../../src/lib/ports/clock.ts';
 import { LogClock } from '../../../src/strong/member/log-clock.ts';
 import { EVENTUAL } from '../../dynamo/test-network.ts';
-import { linkAll, Nodes } from '../../node/test-nodes.ts';
+import { Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { groupSeenBy, STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
 
@@ -32,7 +32,7 @@ describe('In a strong keyspace', () => {
       nodes.kill(leader);
       nodes.advance(2_000);
       nodes.add(leader, { keyspaces: [EVENTUAL, ON_DISK] });
-      linkAll(nodes);
+      nodes.linkAll();
     }
     nodes.advance(3_000);
     expect(new StrongClient(nodes, 'n1').call('SET other 1')).toBe('+OK\r\n');
@@ -87,7 +87,7 @@ describe('In a strong keyspace', () => {
     for (const name of NAMES) nodes.kill(name);
     nodes.advance(HOUR_MS);
     for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, ON_DISK] });
-    linkAll(nodes);
+    nodes.linkAll();
     nodes.advance(5_000);
     const client = new StrongClient(nodes, 'n3');
     expect(client.call('MGET short long')).toBe('*2\r\n$-1\r\n$1\r\nv\r\n');
@@ -103,9 +103,7 @@ describe('In a strong keyspace', () => {
   });
 
   it('expired keys keep being removed when there is only one node', () => {
-    const nodes = new Nodes();
-    nodes.add('n1', { keyspaces: [STRONG], defaultKeyspace: 3, expectNodes: 1, alone: true });
-    nodes.advance(100);
+    const nodes = new Nodes({ keyspaces: [STRONG], defaultKeyspace: 3 }).bootstrap(1, 100);
     const client = new StrongClient(nodes, 'n1');
     for (let i = 0; i < 3; i++) {
       expect(client.call('SET k v PX 500')).toBe('+OK\r\n');

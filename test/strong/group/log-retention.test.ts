@@ -1,36 +1,24 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Reservation, WorkingMemory } from '../../../src/lib/working-memory.ts';
-import type { EngineFactory } from '../../../src/node/member/make-engines.ts';
 import { OutgoingSnapshot } from '../../../src/raft/snapshot-transfer.ts';
 import { SimulatedScratch } from '../../../src/sim/disk/simulated-scratch.ts';
-import { StrongEngine } from '../../../src/strong/keyspace/strong-engine.ts';
 import { Group } from '../../../src/strong/member/group.ts';
 import { DEFAULT_LOG_LIMITS, logLimitsWithin, maxLogBytes } from '../../../src/strong/member/log-limits.ts';
 import { MemberKeys } from '../../../src/strong/member/member-keys.ts';
-import { linkAll, Nodes } from '../../node/test-nodes.ts';
+import { Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
-import { groupSeenBy, ON_DISK, STRONG, StrongClient } from '../strong-nodes.ts';
+import { groupOf as groupIn, groupSeenBy, ON_DISK, STRONG, StrongClient, withLogLimits } from '../strong-nodes.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const KEYS = 50;
 
 /** Three nodes with `KEYS` values, whose logs in memory hold between two and six such values. */
 function filled(policy = ON_DISK, valueBytes = 20_000) {
-  const nodes = new Nodes();
-  nodes.scratchBytes = 2 ** 30;
   const limits = { ...DEFAULT_LOG_LIMITS, compactAfter: 3 * valueBytes };
-  const engines = new Map<string, StrongEngine>();
-  const start = (name: string): void => {
-    const withShortLog: EngineFactory = (options, host) => {
-      engines.set(name, new StrongEngine([policy], host, options.replication.requestTimeoutMs, limits));
-      return [engines.get(name)!];
-    };
-    nodes.add(name, { keyspaces: [policy] }, {}, withShortLog);
-  };
-  for (const name of NAMES) start(name);
-  linkAll(nodes);
-  nodes.advance(3_000);
-  const groupOf = (name: string) => engines.get(name)!.databases.get(policy.db)!.group;
+  const nodes = new Nodes({ keyspaces: [policy], engines: withLogLimits(limits) });
+  nodes.scratchBytes = 2 ** 30;
+  nodes.bootstrap();
+  const groupOf = (name: string) => groupIn(nodes, name);
   const leader = groupSeenBy(nodes, 'n1').leader!;
   const [follower, other] = NAMES.filter(name => name !== leader) as [string, string];
   const write = (count: number, through = leader): void => {
@@ -43,7 +31,7 @@ function filled(policy = ON_DISK, valueBytes = 20_000) {
   onTestFinished(() => void vi.restoreAllMocks());
   write(KEYS);
   return {
-    ...{ nodes, limits, groupOf, leader, follower, other, write, files, start },
+    ...{ nodes, limits, groupOf, leader, follower, other, write, files },
     moveLeader(to: string): void {
       groupOf(groupSeenBy(nodes, to).leader!).transferLeadership(groupOf(to).id);
       nodes.advance(200);
@@ -55,7 +43,7 @@ function filled(policy = ON_DISK, valueBytes = 20_000) {
       write(count);
     },
     restart(peers = [leader, other]): void {
-      start(follower);
+      nodes.add(follower);
       for (const peer of peers) nodes.link(follower, peer);
     },
     /** @returns how many snapshots the follower has begun to receive. */
@@ -121,7 +109,7 @@ describe('A follower that was down', () => {
   });
 
   it('needs no snapshot in a rolling restart, with changes of leader while it is down', SLOW, () => {
-    const { nodes, leader, follower, other, start, write, moveLeader, catchUp } = filled();
+    const { nodes, leader, follower, other, write, moveLeader, catchUp } = filled();
     for (const name of [leader, follower, other]) {
       const peers = NAMES.filter(each => each !== name);
       nodes.crash(name);
@@ -130,7 +118,7 @@ describe('A follower that was down', () => {
         moveLeader(next);
         write(9, next);
       }
-      start(name);
+      nodes.add(name);
       for (const peer of peers) nodes.link(name, peer);
       nodes.advance(1_000);
     }

@@ -18,14 +18,14 @@ function isClockSample({ bytes }: Envelope): boolean {
 
 /** A cluster with the keys `soon` and `late`, whose deadlines are half an hour and two hours away. */
 class Cluster extends Nodes {
-  readonly names: readonly string[];
+  readonly members: readonly string[];
   readonly soonMs: number;
   readonly lateMs: number;
 
   constructor(count: number) {
     super();
-    this.names = NAMES.slice(0, count);
-    this.start(...this.names);
+    this.members = NAMES.slice(0, count);
+    this.start(...this.members);
     this.advance(3_000);
     this.soonMs = 1_800_000_000_000 + this.nowMs + HOUR_MS / 2;
     this.lateMs = this.soonMs + 1.5 * HOUR_MS;
@@ -36,7 +36,7 @@ class Cluster extends Nodes {
   }
 
   start(...names: readonly string[]): void {
-    const expectNodes = this.names.length;
+    const expectNodes = this.members.length;
     for (const name of names) {
       const others = [...this.nodes.keys()];
       this.add(name, {
@@ -58,7 +58,7 @@ class Cluster extends Nodes {
     return new Client(this, [...this.nodes.keys()].at(-1)!).call(line);
   }
 
-  setClocks(aheadMs: number, names = this.names): void {
+  setClocks(aheadMs: number, names = this.members): void {
     for (const name of names) this.wallOffsetsMs.set(name, aheadMs);
   }
 

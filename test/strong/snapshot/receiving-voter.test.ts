@@ -1,13 +1,11 @@
 import { describe, expect, it, vi } from 'vitest';
-import { type EngineFactory, makeEngines } from '../../../src/node/member/make-engines.ts';
 import { IncomingSnapshot } from '../../../src/raft/snapshot-transfer.ts';
-import { StrongEngine } from '../../../src/strong/keyspace/strong-engine.ts';
 import { DEFAULT_LOG_LIMITS } from '../../../src/strong/member/log-limits.ts';
 import { TOLERANCE_MS } from '../../../src/types/dataset/execution-context.ts';
 import { EVENTUAL } from '../../dynamo/test-network.ts';
-import { linkAll, Nodes } from '../../node/test-nodes.ts';
+import { Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
-import { groupSeenBy, ON_DISK, STRONG, StrongClient } from '../strong-nodes.ts';
+import { groupOf, groupSeenBy, ON_DISK, STRONG, StrongClient, withLogLimits } from '../strong-nodes.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const VALUE = 'x'.repeat(100_000);
@@ -16,32 +14,20 @@ const MANY_KEYS = 70;
 
 /** A follower with old keys has received the first chunk of a snapshot. `nodes.lost` holds back the others. */
 function receiving(policy = STRONG, keys = KEYS) {
-  const nodes = new Nodes();
-  const engines = new Map<string, StrongEngine>();
-  const add = (name: string): void => {
-    const withShortLog: EngineFactory = (options, host, counters) => {
-      const limits = { ...DEFAULT_LOG_LIMITS, compactAfter: 300_000 };
-      engines.set(name, new StrongEngine([policy], host, options.replication.requestTimeoutMs, limits));
-      return [...makeEngines({ ...options, keyspaces: [EVENTUAL] }, host, counters), engines.get(name)!];
-    };
-    nodes.add(name, { keyspaces: [EVENTUAL, policy] }, {}, withShortLog);
-  };
-  const groupOf = (name: string) => engines.get(name)!.databases.get(policy.db)!.group;
-  for (const name of NAMES) add(name);
-  linkAll(nodes);
-  nodes.advance(3_000);
+  const engines = withLogLimits({ ...DEFAULT_LOG_LIMITS, compactAfter: 300_000 });
+  const nodes = new Nodes({ keyspaces: [EVENTUAL, policy], engines }).bootstrap();
   const leader = groupSeenBy(nodes, 'n1').leader!;
   const [follower, other] = NAMES.filter(name => name !== leader) as [string, string];
   const client = new StrongClient(nodes, leader);
   for (const key of ['old', 'older']) expect(client.call(`SET ${key} value`)).toBe('+OK\r\n');
-  const before = groupOf(follower).machine.databases;
+  const before = groupOf(nodes, follower).machine.databases;
   expect(before.keyCount).toBe(2);
   nodes.lost = ({ to, isInLongLane }) => to === follower && isInLongLane;
   for (let i = 2; i < keys; i++) expect(client.call(`SET k${i} ${VALUE}`)).toBe('+OK\r\n');
-  nodes.lost = ({ to, isInLongLane }) => to === follower && isInLongLane && groupOf(follower).hasDiscardedKeys;
+  nodes.lost = ({ to, isInLongLane }) => to === follower && isInLongLane && groupOf(nodes, follower).hasDiscardedKeys;
   nodes.advance(500);
-  const keysOf = (name: string): number => groupOf(name).machine.databases.keyCount;
-  return { nodes, add, groupOf, keysOf, leader, follower, other, before };
+  const keysOf = (name: string): number => groupOf(nodes, name).machine.databases.keyCount;
+  return { nodes, keysOf, leader, follower, other, before };
 }
 
 /** Delivers this many bytes to a node, and then nothing for longer than an election timeout. */
@@ -83,22 +69,22 @@ describe('A voter that receives a snapshot', () => {
   });
 
   it('continues with a leader that is re-elected after each of its stalls', SLOW, () => {
-    const { nodes, groupOf, keysOf, leader, follower, other } = receiving(STRONG, MANY_KEYS);
+    const { nodes, keysOf, leader, follower, other } = receiving(STRONG, MANY_KEYS);
     nodes.kill(leader);
     for (let term = 0; term < 4 && keysOf(follower) < MANY_KEYS; term++) {
-      expect(groupOf(other).leads).toBe(false);
+      expect(groupOf(nodes, other).leads).toBe(false);
       stallAfter(nodes, follower, 4e6);
     }
     expect(keysOf(follower)).toBe(MANY_KEYS);
   });
 
   it('starts again with a leader that has restarted, and has the same snapshot', SLOW, () => {
-    const { nodes, add, keysOf, leader, follower, other } = receiving(ON_DISK, MANY_KEYS);
+    const { nodes, keysOf, leader, follower, other } = receiving(ON_DISK, MANY_KEYS);
     nodes.kill(leader);
     stallAfter(nodes, follower, 4e6);
     expect(keysOf(follower)).toBe(0);
     nodes.kill(other);
-    add(other);
+    nodes.add(other);
     nodes.lost = () => false;
     nodes.link(other, follower);
     nodes.advance(8_000);
@@ -116,13 +102,13 @@ describe('A voter that receives a snapshot', () => {
     ) {
       return take.call(this, from, 0, chunk);
     });
-    const { nodes, add, keysOf, leader, follower, other } = receiving(ON_DISK, MANY_KEYS);
+    const { nodes, keysOf, leader, follower, other } = receiving(ON_DISK, MANY_KEYS);
     nodes.kill(leader);
     stallAfter(nodes, follower, 4e6);
     nodes.lost = () => false;
     const restart = (name: string): void => {
       nodes.kill(name);
-      add(name);
+      nodes.add(name);
       nodes.link(other, follower);
       nodes.advance(8_000);
     };
@@ -134,22 +120,22 @@ describe('A voter that receives a snapshot', () => {
   });
 
   it('keeps its log clock running, so that a delayed poll cannot postpone expiry', SLOW, () => {
-    const { nodes, groupOf, keysOf, leader, follower } = receiving();
-    const delayed = groupOf(leader).clock.now();
+    const { nodes, keysOf, leader, follower } = receiving();
+    const delayed = groupOf(nodes, leader).clock.now();
     nodes.advance(3_000);
     nodes.lost = () => false;
     for (let step = 0; step < 1_000 && keysOf(follower) < KEYS; step++) nodes.advance(20);
     expect(keysOf(follower)).toBe(KEYS);
-    groupOf(follower).clock.synchronize(delayed);
-    expect(groupOf(leader).clock.now().ms - groupOf(follower).clock.now().ms).toBeLessThan(TOLERANCE_MS);
+    groupOf(nodes, follower).clock.synchronize(delayed);
+    expect(groupOf(nodes, leader).clock.now().ms - groupOf(nodes, follower).clock.now().ms).toBeLessThan(TOLERANCE_MS);
   });
 
   it('acknowledges no chunk that its disk has not written', SLOW, () => {
-    const { nodes, groupOf, follower } = receiving(ON_DISK);
+    const { nodes, follower } = receiving(ON_DISK);
     nodes.drives.get(follower)!.flushMs = () => 60_000;
     nodes.lost = () => false;
     nodes.advance(2_000);
-    expect(groupOf(follower).raft!.log.isDiscarded).toBe(true);
+    expect(groupOf(nodes, follower).raft!.log.isDiscarded).toBe(true);
   });
 
   it('starts no new group without its keys, unless forced to', SLOW, () => {
@@ -164,13 +150,13 @@ describe('A voter that receives a snapshot', () => {
   });
 
   it('keeps its old keys on disk, and starts a new group from them after a restart', SLOW, () => {
-    const { nodes, add, leader, follower, other } = receiving(ON_DISK);
+    const { nodes, leader, follower, other } = receiving(ON_DISK);
     for (const name of [leader, other]) nodes.kill(name);
     nodes.advance(20_000);
     const bootstrap = (): string => new StrongClient(nodes, follower).call('COTERIE GROUPS BOOTSTRAP 3 FORCE');
     expect(bootstrap()).toMatch(/^-ERR n\d was receiving a snapshot, .* restart it first/);
     nodes.kill(follower);
-    add(follower);
+    nodes.add(follower);
     nodes.advance(2_000);
     expect(bootstrap()).toBe('+OK\r\n');
     nodes.advance(1_000);

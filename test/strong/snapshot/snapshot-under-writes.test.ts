@@ -1,34 +1,23 @@
 // @module-tag slow
+
 import { expect, it } from 'vitest';
-import { type EngineFactory, makeEngines } from '../../../src/node/member/make-engines.ts';
-import { StrongEngine } from '../../../src/strong/keyspace/strong-engine.ts';
 import { DEFAULT_LOG_LIMITS } from '../../../src/strong/member/log-limits.ts';
 import { EVENTUAL } from '../../dynamo/test-network.ts';
-import { linkAll, Nodes } from '../../node/test-nodes.ts';
-import { groupSeenBy, STRONG, StrongClient } from '../strong-nodes.ts';
+import { Nodes } from '../../node/test-nodes.ts';
+import { groupSeenBy, STRONG, StrongClient, withLogLimits } from '../strong-nodes.ts';
 
 /** Short enough that a snapshot of 40 MiB takes longer than the log lasts. */
 const LOG_LIMITS = { ...DEFAULT_LOG_LIMITS, compactAfter: 1 << 20, maxBytes: 2 << 20 };
 
-const withShortLogs: EngineFactory = (options, host, counters) => {
-  const others = options.keyspaces.filter(({ policy }) => policy !== 'strong');
-  const strong = new StrongEngine([STRONG], host, options.replication.requestTimeoutMs, LOG_LIMITS);
-  return [...makeEngines({ ...options, keyspaces: others }, host, counters), strong];
-};
-
 it('A lost voter is replaced while clients write more than the log holds', () => {
-  const nodes = new Nodes();
-  const add = (name: string): void => void nodes.add(name, { keyspaces: [EVENTUAL, STRONG] }, {}, withShortLogs);
-  for (const name of ['n1', 'n2', 'n3']) add(name);
-  linkAll(nodes);
-  nodes.advance(5_000);
+  const nodes = new Nodes({ keyspaces: [EVENTUAL, STRONG], engines: withLogLimits(LOG_LIMITS) }).bootstrap(3, 5_000);
   const client = new StrongClient(nodes, 'n1');
   const value = 'x'.repeat(1 << 20);
   for (let i = 0; i < 40; i++) expect(client.call(`SET k${i} ${value}`)).toBe('+OK\r\n');
   nodes.kill('n3');
   nodes.advance(1_000);
-  add('n3');
-  linkAll(nodes);
+  nodes.add('n3');
+  nodes.linkAll();
   nodes.areSlow = true;
   const writers = ['n1', 'n2'].map(name => new StrongClient(nodes, name));
   for (const writer of writers) writer.send(`SET w ${value}`);

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { StrongKeyspace } from '../../../src/strong/keyspace/strong-keyspace.ts';
 import { REPLICAS_DIFFER } from '../../../src/strong/member/state-digests.ts';
 import { EVENTUAL } from '../../dynamo/test-network.ts';
-import { linkAll, type Nodes } from '../../node/test-nodes.ts';
+import type { Nodes } from '../../node/test-nodes.ts';
 import { STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
 
 const ON_DISK = { ...STRONG, durability: 'sync' } as const;
@@ -25,7 +25,7 @@ it('Replicas that have run the same commands agree, also after a restart and aft
   nodes.kill('n3');
   nodes.drives.delete('n3');
   nodes.add('n3', { keyspaces: [EVENTUAL, ON_DISK] });
-  linkAll(nodes);
+  nodes.linkAll();
   nodes.advance(10_000);
   write(nodes, 200);
   expect(alarms(nodes)).toBe(0);
