@@ -57,8 +57,7 @@ describe('A node whose store is full', () => {
 
   it('that has lost its data does not count a slot as rebuilt while it cannot hold all of it', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.set('n1', 'k', 'v');
-    network.settle();
+    network.store('n1', 'k', 'v');
     network.kill('n2');
     network.restartEmpty('n2');
     setFreeMemory(network, 'n2', false);

@@ -12,8 +12,7 @@ describe('A node that is to own slots', () => {
     const { network, merge } = joining();
     network.adopt(merge);
     const { key, stays } = movingKey(network);
-    network.set(stays[0], key, 'v');
-    network.settle();
+    network.store(stays[0], key, 'v');
     network.del(stays[0], key);
     network.settle();
     network.hold(about('n4'));
@@ -31,8 +30,7 @@ describe('A node that is to own slots', () => {
     network.adopt(merge);
     const { key, stays } = movingKey(network);
     network.hold(about('n4'));
-    network.set(stays[0], key, 'v');
-    network.settle();
+    network.store(stays[0], key, 'v');
     const atMs = network.node(stays[0]).engine.context.clock.wallMs() + 1_000;
     network.write(stays[0], key, { kind: 'expire', atMs, condition: 'always' });
     network.advance(3_000);
@@ -49,8 +47,7 @@ describe('A node that is to own slots', () => {
     const { key, slot, stays, leaves } = movingKey(network);
     network.hold(about('n4'));
     network.lost = between(stays[0], stays[1], 'replicate');
-    network.set(stays[0], key, 'v');
-    network.settle();
+    network.store(stays[0], key, 'v');
     network.lost = message => about('n4')(message) && !about(stays[1])(message);
     network.release();
     network.advance(5_000);
@@ -140,8 +137,7 @@ describe('A node that is to own slots', () => {
   it('gets most records from one owner, even if that one was slow for a moment and others were queried', SLOW, () => {
     const { network, merge } = joining();
     for (let i = 1_000; i < 2_500; i++) {
-      network.set('n1', `key:${i}`, 'v'.repeat(100));
-      network.settle();
+      network.store('n1', `key:${i}`, 'v'.repeat(100));
     }
     network.hold(({ to, type }) => to === 'n4' && SYNC_ANSWERS.has(type));
     network.adopt(merge);
@@ -190,8 +186,7 @@ describe('A node that is to own slots', () => {
   it('is not slowed down by one owner that is always slow', SLOW, () => {
     const { network, merge } = joining();
     for (let i = 0; i < 1_000; i++) {
-      network.set('n2', `key:${i}`, 'v');
-      network.settle();
+      network.store('n2', `key:${i}`, 'v');
     }
     const isAnswer = ({ to, type }: Envelope) => to === 'n4' && SYNC_ANSWERS.has(type);
     // The slow owner is the one that is queried first.
@@ -266,8 +261,7 @@ describe('A node that is to own slots', () => {
     network.lost = ofType('syncOpen');
     network.adopt(merge);
     const { slot, stays, key } = movingKey(network);
-    network.set(stays[0], key, 'v');
-    network.settle();
+    network.store(stays[0], key, 'v');
     network.adopt(pass);
     const keyspace = network.keyspace('n4', DB);
     expect([keyspace.placement.ownsSlot(slot), keyspace.rebuild.isPending(slot)]).toEqual([true, true]);

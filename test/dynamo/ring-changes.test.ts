@@ -199,8 +199,7 @@ describe('A member that is forgotten while it leaves', () => {
     const network = new TestNetwork({ nodes: 4 });
     const leaving = withoutMember(network.topology, 'n2', false);
     network.adopt(leaving);
-    network.kill('n2');
-    network.kill('n3');
+    network.kill('n2', 'n3');
     network.restartEmpty('n3');
     network.advance(10_000);
     const { cluster } = network.node('n3');
@@ -239,8 +238,7 @@ describe('A ring with fewer members than N that grows', () => {
 
   it('needs R responses of the larger number for a read that began before', () => {
     const { network, merge } = growing(2);
-    network.set('n1', 'k', 'v');
-    network.settle();
+    network.store('n1', 'k', 'v');
     network.lost = ofType('readReply');
     const outcomes = network.get('n1', 'k', DB, 'all');
     network.adopt(merge);
@@ -259,8 +257,7 @@ describe('A read of a slot that moves', () => {
     const { network, merge, pass } = joining();
     network.adopt(merge);
     const { key, stays } = movingKey(network);
-    network.set(stays[0], key, 'v');
-    network.settle();
+    network.store(stays[0], key, 'v');
     network.sent.length = 0;
     const before = network.get(stays[0], key);
     network.settle();
@@ -281,8 +278,7 @@ describe('A read of a slot that moves', () => {
     network.adopt(merge);
     network.advance(3_000);
     const { key, stays, leaves } = movingKey(network);
-    network.set(stays[0], key, 'v');
-    network.settle();
+    network.store(stays[0], key, 'v');
     network.lost = ofType('readReply');
     const there = network.get(stays[0], key);
     const gone = network.get(leaves, key);
@@ -341,8 +337,7 @@ describe('A read of a slot that moves', () => {
     network.adopt(merge);
     network.advance(3_000);
     const { key, stays } = movingKey(network);
-    network.set(stays[0], key, 'v');
-    network.settle();
+    network.store(stays[0], key, 'v');
     for (const name of stays) network.node('n4').cluster.peerOf(name)!.suspect = true;
     network.lost = ofType('readReply');
     const outcomes = network.get('n4', key);
@@ -547,8 +542,7 @@ describe('Hints', () => {
     network.adopt(merge);
     const { key, leaves, stays } = movingKey(network);
     network.isRefused = message => message.to === leaves || message.to === stays[1];
-    network.set(stays[0], key, 'v', DB, 1);
-    network.settle();
+    network.store(stays[0], key, 'v', DB, 1);
     const { hints } = network.node(stays[0]).engine;
     const owed = () =>
       hints.peersOwed(

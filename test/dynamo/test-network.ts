@@ -29,6 +29,7 @@ import { ScriptCache } from '../../src/scripting/scripts/script-cache.ts';
 import { bytesOf } from '../../src/storage/operations/detached-value.ts';
 import type { Mutation } from '../../src/storage/operations/mutation.ts';
 import type { Outcome } from '../../src/storage/operations/outcome.ts';
+import { NO_RECORD, type RecordStore } from '../../src/storage/record-store.ts';
 import { NEVER, type StoredRecord } from '../../src/storage/records/record.ts';
 import { type Delivery, ManualNetwork, type Message } from '../support/manual-network.ts';
 import { nodeOptions } from '../support/node-options.ts';
@@ -248,8 +249,19 @@ export class TestNetwork extends ManualNetwork<Envelope> {
     if (peer !== undefined && !peer.linked && this.node(to).isUp) this.#link(from, to);
   }
 
-  /** Stops the node. All others learn that it is dead. */
-  kill(name: string): void {
+  /** Stops nodes, one after the other. All others learn that they are dead. */
+  kill(...names: readonly string[]): void {
+    for (const name of names) this.#kill(name);
+  }
+
+  /** Lets killed nodes continue with their data, and links them to all others that are up. */
+  bringBack(...names: readonly string[]): void {
+    for (const name of names) this.node(name).isUp = true;
+    for (const name of names)
+      for (const other of this.nodes.values()) if (other.name !== name && other.isUp) this.heal(name, other.name);
+  }
+
+  #kill(name: string): void {
     this.node(name).isUp = false;
     for (const other of this.nodes.keys()) if (other !== name) this.cut(name, other);
     for (const { cluster } of this.nodes.values()) {
@@ -268,8 +280,7 @@ export class TestNetwork extends ManualNetwork<Envelope> {
     node.counters = new ReplicationCounters();
     node.cluster = this.#start(name, node.counters, node.disk, node.cluster.topology, keyspaces);
     node.cluster.beginRebuild();
-    node.isUp = true;
-    for (const other of this.nodes.values()) if (other !== node && other.isUp) this.heal(name, other.name);
+    this.bringBack(name);
   }
 
   /** Runs an operation. @returns an array that gets its outcome when there is one. */
@@ -288,6 +299,12 @@ export class TestNetwork extends ManualNetwork<Envelope> {
 
   set(name: string, key: string, value: string, db = 1, need?: ReplicaCount): CopiedOutcome[] {
     return this.write(name, key, setTo(value), db, need);
+  }
+
+  /** Sets a key, and delivers all messages. */
+  store(name: string, key: string, value: string, db = 1, need?: ReplicaCount): void {
+    this.set(name, key, value, db, need);
+    this.settle();
   }
 
   del(name: string, key: string, db = 1): CopiedOutcome[] {
@@ -315,17 +332,12 @@ export class TestNetwork extends ManualNetwork<Envelope> {
 
   /** The record in a node's own store, which may be a tombstone. */
   heldAt(name: string, key: string, db = 1): StoredRecord | undefined {
-    const { store } = this.keyspace(name, db);
-    const bytes = Buffer.from(key);
-    const ref = store.find(slotOf(bytes), store.hashOf(bytes), bytes);
-    return ref === 0 ? undefined : store.records.read(ref);
+    return recordIn(this.keyspace(name, db).store, key);
   }
 
   /** The value in a node's own store: `undefined` for nothing, `null` for a tombstone. */
   valueAt(name: string, key: string, db = 1): string | null | undefined {
-    const record = this.heldAt(name, key, db);
-    if (record === undefined) return undefined;
-    return record.value === undefined ? null : Buffer.from(record.value).toString();
+    return valueIn(this.keyspace(name, db).store, key);
   }
 
   /** Puts a value into the store of one node only, timestamped by it, as if every message about it had been lost. */
@@ -455,6 +467,18 @@ export class TestNetwork extends ManualNetwork<Envelope> {
       new LeaderlessEngine(options, { ...host, ...clusterHost }, counters),
     ]);
   }
+}
+
+export function recordIn(store: RecordStore, key: string): StoredRecord | undefined {
+  const bytes = Buffer.from(key);
+  const ref = store.find(slotOf(bytes), store.hashOf(bytes), bytes);
+  return ref === NO_RECORD ? undefined : store.records.read(ref);
+}
+
+/** `undefined` for nothing, `null` for a tombstone. */
+export function valueIn(store: RecordStore, key: string): string | null | undefined {
+  const record = recordIn(store, key);
+  return record && (record.value === undefined ? null : Buffer.from(record.value).toString());
 }
 
 export function setTo(value: string | Buffer, changes: Partial<Extract<Mutation, { kind: 'set' }>> = {}): Mutation {

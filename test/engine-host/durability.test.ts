@@ -155,8 +155,7 @@ describe('A write whose coordinator no longer owns the slot', () => {
 describe('A read that returns only what R replicas hold', () => {
   it('waits for the disk of its coordinator, too, but at R=1 for none', () => {
     const network = new TestNetwork({ nodes: 3, keyspaces: [EVENTUAL, { ...TWO, readRepair: 'blocking' }] });
-    network.set('n1', 'k', 'v');
-    network.settle();
+    network.store('n1', 'k', 'v');
     expect(only(network.get('n1', 'k', DB, 1))).toEqual(read('v'));
     const outcomes = network.get('n1', 'k');
     network.settle();

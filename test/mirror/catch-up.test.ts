@@ -36,23 +36,13 @@ function start(durability?: 'none' | 'sync'): void {
   nodes.advance(1_000);
 }
 
-function call(name: string, line: string): string {
-  const client = new Client(nodes, name);
-  client.call('SELECT 2');
-  return client.call(line);
-}
+const call = (name: string, line: string): string => nodes.client(name, 'SELECT 2').call(line);
 
 function write(name: string, count: number, prefix = 'k'): void {
   for (let i = 0; i < count; i++) asker(nodes, name)(`SET ${prefix}${i} ${VALUE}`);
 }
 
-function advanceUntil(isReached: () => boolean): void {
-  for (let turns = 0; !isReached(); turns++) {
-    expect(turns).toBeLessThan(5_000);
-    nodes.advance(20);
-  }
-}
-
+const advanceUntil = (isReached: () => boolean): void => nodes.advanceUntil(isReached, 20, 100_000);
 const messagesOf = ({ store }: MirrorKeyspace): MirrorMessages => new MirrorMessages(new RecordCodec(store.actors));
 const isComplete = (name: string): boolean => keyspaceOf(nodes, name).isComplete;
 const keysOn = (name: string): number => keyspaceOf(nodes, name).store.accounts.keyCount;
@@ -90,8 +80,7 @@ function partOf({ from, bytes }: Envelope): DeltaPart {
 }
 
 function restart(name: string): void {
-  nodes.kill(name);
-  for (const node of nodes.nodes.values()) node.linkDown(name);
+  nodes.crash(name);
   nodes.start(name);
   nodes.connect(name);
   advanceUntil(() => nodes.nodes.get(name)!.cluster !== undefined);
@@ -716,8 +705,7 @@ describe('A mirror cache that is catching up', SLOW, () => {
 describe('A mirror replica that starts empty', () => {
   it('does not wait for members on which the keyspace is not configured yet', () => {
     nodes = new LinkedNodes({ keyspaces: [EVENTUAL] });
-    nodes.kill('n3');
-    for (const node of nodes.nodes.values()) node.linkDown('n3');
+    nodes.crash('n3');
     nodes.add('n3', { keyspaces: [EVENTUAL, MIRROR] });
     nodes.connect('n3');
     nodes.advance(3_000);

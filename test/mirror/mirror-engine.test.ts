@@ -368,8 +368,7 @@ describe('A node of a mirror keyspace', () => {
       late.push(envelope) > 0;
     asker(nodes, 'n1')('SET k v');
     nodes.advance(2_000);
-    nodes.kill('n3');
-    for (const name of ['n1', 'n2']) nodes.nodes.get(name)!.linkDown('n3');
+    nodes.crash('n3');
     nodes.lost = ({ bytes }) => bytes[0] === MessageType.mirror;
     const n3 = nodes.add('n3', WITH_MIRROR);
     nodes.linkAll();
@@ -533,8 +532,7 @@ describe('What a node of a mirror keyspace knows of others', SLOW, () => {
   });
 
   function restart(name: string, options = WITH_MIRROR): void {
-    nodes.kill(name);
-    for (const node of nodes.nodes.values()) node.linkDown(name);
+    nodes.crash(name);
     nodes.advance(1_000);
     nodes.add(name, options);
     nodes.linkAll();

@@ -21,15 +21,10 @@ describe('A node of a mirror keyspace that has been away', () => {
     nodes.advance(3_000);
   }
 
-  function stop(name: string): void {
-    nodes.disconnect(name);
-    nodes.kill(name);
-  }
-
   /** Each of these returns with n3 back, before it has pulled. */
   const ABSENCES = {
     restart(): void {
-      stop('n3');
+      nodes.stop('n3');
       writeWithoutN3();
       nodes.start('n3');
       nodes.connect('n3');
@@ -83,8 +78,7 @@ describe('A node of a mirror keyspace that has been away', () => {
   });
 
   it('is not content with a member that has been away too', () => {
-    stop('n2');
-    stop('n3');
+    nodes.stop('n2', 'n3');
     writeWithoutN3();
     for (const name of ['n2', 'n3']) nodes.start(name);
     for (const name of ['n2', 'n3']) nodes.connect(name);
@@ -120,7 +114,7 @@ describe('A node of a mirror keyspace that has been away', () => {
   });
 
   it('waits for links for a second after a start', () => {
-    stop('n3');
+    nodes.stop('n3');
     nodes.start('n3');
     nodes.advance(900);
     expect(isCatchingUp('n3')).toBe(true);

@@ -147,8 +147,7 @@ describe('A mirror replica that is merging a delta', () => {
 
   it('restarts with its former state after a crash, and fetches the delta again', () => {
     nodes.advance(2_000);
-    nodes.disconnect('n3');
-    nodes.kill('n3');
+    nodes.stop('n3');
     nodes.start('n3');
     nodes.advance(1_000);
     expect(clientOf('n3').call('DBSIZE')).toBe(':0');

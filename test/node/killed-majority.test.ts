@@ -13,12 +13,6 @@ const withDisks = (durability: 'batched' | 'sync'): Partial<NodeOptions> => ({
   keyspaces: [{ ...QUORUM, db: 0, durability }],
 });
 
-/** Kills nodes at the same moment. The others lose their links to them. */
-function killAll(nodes: Nodes, names: readonly string[]): void {
-  for (const name of names) nodes.kill(name);
-  for (const node of nodes.nodes.values()) for (const name of names) node.linkDown(name);
-}
-
 /** What n1 and n2 reply: a value or an error code. */
 const answers = (nodes: Nodes): string[] =>
   ['n1', 'n2'].map(name => run(nodes, nodes.nodes.get(name)!, 'GET k', 0, 1_000).match(/-[A-Z]+|\w+(?=\r\n$)/)![0]);
@@ -32,7 +26,7 @@ describe.each([
     const nodes = three(withDisks(durability));
     run(nodes, nodes.nodes.get('n1')!, 'SET k old');
     nodes.advance(2_000);
-    killAll(nodes, killed);
+    nodes.crash(...killed);
     if (isTorn) for (const name of killed) nodes.drives.get(name)!.store(STORE).torn = 'the last batch is truncated';
     for (const name of killed) if (name !== 'n3') nodes.add(name, withDisks(durability));
     nodes.advance(isTorn || durability === 'batched' ? LONG_MS : 20);
@@ -84,7 +78,7 @@ describe('When two of three nodes are killed and return while the third is parti
     nodes.lost = ({ from, to }) => from === 'n2' || to === 'n2';
     expect(run(nodes, nodes.nodes.get('n1')!, 'SET k new')).toBe('+OK\r\n');
     nodes.lost = ({ from, to }) => from === 'n3' || to === 'n3';
-    killAll(nodes, ['n1', 'n2']);
+    nodes.crash('n1', 'n2');
     for (const name of ['n1', 'n2']) nodes.add(name, withDisks(durability));
     nodes.advance(LONG_MS);
     nodes.link('n1', 'n2');

@@ -129,8 +129,7 @@ describe('A node', () => {
 
   it('ignores --replace with a warning if there is no such member, and joins', SLOW, () => {
     const nodes = three();
-    nodes.kill('n3');
-    for (const name of ['n1', 'n2']) nodes.nodes.get(name)!.linkDown('n3');
+    nodes.crash('n3');
     nodes.advance(10_000);
     const replaces = (node: string, replaced: string) => {
       const newcomer = nodes.add(node, { replaces: replaced });

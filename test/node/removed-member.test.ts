@@ -1,16 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { MessageType } from '../../src/engine-host/wire/message-type.ts';
-import type { Node } from '../../src/node/node.ts';
 import { SLOW } from '../support/long.ts';
 import { LinkedNodes } from './linked-nodes.ts';
-import { client, type Envelope, type Nodes, three } from './test-nodes.ts';
-
-function say(nodes: Nodes, node: Node, line: string): string {
-  const session = client(node);
-  session.execute(line);
-  nodes.advance(500);
-  return session.output();
-}
+import { run } from './nodes-with-disks.ts';
+import { client, type Envelope, three } from './test-nodes.ts';
 
 describe('A process whose node was removed from the ring', () => {
   it('while it was unreachable must exit, and serves until then', () => {
@@ -18,15 +11,15 @@ describe('A process whose node was removed from the ring', () => {
     const dropped = nodes.nodes.get('n3')!;
     nodes.lost = ({ from, to }) => from === 'n3' || to === 'n3';
     nodes.advance(20_000);
-    expect(say(nodes, nodes.nodes.get('n1')!, 'COTERIE NODE FORGET n3')).toBe('+OK\r\n');
+    expect(run(nodes, nodes.nodes.get('n1')!, 'COTERIE NODE FORGET n3', 0, 500)).toBe('+OK\r\n');
     nodes.advance(5_000);
     expect(dropped.member.ringChanges!.droppedBecause).toBeUndefined();
     nodes.lost = () => false;
     nodes.linkAll();
     nodes.advance(10_000);
     expect(dropped.member.ringChanges!.droppedBecause).toContain('removed from the ring while it was unreachable');
-    expect(say(nodes, dropped, 'CLUSTER MYID')).toMatch(/^\$40\r\n[0-9a-f]{40}\r\n$/);
-    expect(say(nodes, dropped, 'COTERIE NODE LEAVE')).toBe('-ERR this node has left the cluster\r\n');
+    expect(run(nodes, dropped, 'CLUSTER MYID', 0, 500)).toMatch(/^\$40\r\n[0-9a-f]{40}\r\n$/);
+    expect(run(nodes, dropped, 'COTERIE NODE LEAVE', 0, 500)).toBe('-ERR this node has left the cluster\r\n');
   });
 
   it('before its join was complete says so', SLOW, () => {
@@ -43,10 +36,10 @@ describe('A process whose node was removed from the ring', () => {
   it('after it had handed off its data runs until it is stopped', SLOW, () => {
     const nodes = three();
     const left = nodes.nodes.get('n3')!;
-    expect(say(nodes, left, 'COTERIE NODE LEAVE')).toBe('+OK\r\n');
+    expect(run(nodes, left, 'COTERIE NODE LEAVE', 0, 500)).toBe('+OK\r\n');
     nodes.advance(20_000);
     expect([left.member.hasLeft, left.member.ringChanges!.droppedBecause]).toEqual([true, undefined]);
-    expect(say(nodes, left, 'GET k')).toBe('-UNAVAILABLE this node has left the cluster\r\n');
+    expect(run(nodes, left, 'GET k', 0, 500)).toBe('-UNAVAILABLE this node has left the cluster\r\n');
   });
 
   it.each([
@@ -64,7 +57,7 @@ describe('A process whose node was removed from the ring', () => {
     }
     nodes.advance(1_000);
     expect(later.member.ringChanges!.ringStatusOf('n3')).toMatch(/leaving|departing/);
-    if (isAsked) expect(say(nodes, later, 'COTERIE NODE LEAVE')).toBe('+OK\r\n');
+    if (isAsked) expect(run(nodes, later, 'COTERIE NODE LEAVE', 0, 500)).toBe('+OK\r\n');
     nodes.advance(30_000);
     const reason = 'it was started while it was leaving the cluster: restart it to rejoin';
     expect([later.member.hasLeft, later.member.ringChanges!.droppedBecause]).toEqual([
@@ -89,7 +82,7 @@ describe('A process whose node was removed from the ring', () => {
     }
     while (n1.member.ringChanges!.ringStatusOf('n4') !== 'joining') nodes.advance(20);
     const whileJoining = [...sent];
-    expect(say(nodes, n1, 'COTERIE NODE LEAVE n4')).toBe('+OK\r\n');
+    expect(run(nodes, n1, 'COTERIE NODE LEAVE n4', 0, 500)).toBe('+OK\r\n');
     nodes.advance(20_000);
     expect([left.member.hasLeft, n1.member.ringChanges!.ringStatusOf('n4')]).toEqual([true, 'none']);
 
@@ -110,10 +103,10 @@ describe('A process whose node was removed from the ring', () => {
   it('adopts no later changes of the ring', SLOW, () => {
     const nodes = three();
     const left = nodes.nodes.get('n3')!;
-    say(nodes, left, 'COTERIE NODE LEAVE');
+    run(nodes, left, 'COTERIE NODE LEAVE', 0, 500);
     nodes.advance(20_000);
     const { epoch } = left.member.ringChanges!.agent.topology;
-    expect(say(nodes, nodes.nodes.get('n1')!, 'COTERIE NODE LEAVE n2')).toBe('+OK\r\n');
+    expect(run(nodes, nodes.nodes.get('n1')!, 'COTERIE NODE LEAVE n2', 0, 500)).toBe('+OK\r\n');
     nodes.advance(20_000);
     expect(left.member.ringChanges!.agent.latest.epoch).toBeGreaterThan(epoch);
     expect([left.member.hasLeft, left.member.ringChanges!.droppedBecause]).toEqual([true, undefined]);
@@ -122,7 +115,7 @@ describe('A process whose node was removed from the ring', () => {
   it('ignores messages for a later process with its name', SLOW, () => {
     const nodes = three();
     const left = nodes.nodes.get('n3')!;
-    say(nodes, left, 'COTERIE NODE LEAVE');
+    run(nodes, left, 'COTERIE NODE LEAVE', 0, 500);
     nodes.advance(20_000);
     nodes.nodes.set('the former n3', left);
     const later = nodes.add('n3');
@@ -142,7 +135,7 @@ describe('A process whose node was removed from the ring', () => {
   it('admits no node, because its member list may be out of date', SLOW, () => {
     const nodes = three();
     for (const name of ['n3', 'n2']) {
-      expect(say(nodes, nodes.nodes.get(name)!, 'COTERIE NODE LEAVE')).toBe('+OK\r\n');
+      expect(run(nodes, nodes.nodes.get(name)!, 'COTERIE NODE LEAVE', 0, 500)).toBe('+OK\r\n');
       nodes.advance(20_000);
     }
     nodes.kill('n2');

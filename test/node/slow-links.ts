@@ -1,7 +1,3 @@
-import type { Keyspace } from '../../src/dynamo/keyspace/keyspace.ts';
-import { LeaderlessEngine } from '../../src/dynamo/leaderless-engine.ts';
-import { slotOf } from '../../src/protocol/redis/slots.ts';
-import { NO_RECORD } from '../../src/storage/record-store.ts';
 import { EVENTUAL, QUORUM } from '../dynamo/test-network.ts';
 import { LinkedNodes } from './linked-nodes.ts';
 import type { Envelope } from './test-nodes.ts';
@@ -29,16 +25,8 @@ export class SlowLinks extends LinkedNodes {
 
   /** The value in a node's own store. */
   valueAt(name: string, db: number, key: string): Buffer | undefined {
-    const { store } = this.#keyspace(name, db);
-    const bytes = Buffer.from(key);
-    const ref = store.find(slotOf(bytes), store.hashOf(bytes), bytes);
-    return ref === NO_RECORD ? undefined : Buffer.from(store.records.valueView(ref));
-  }
-
-  #keyspace(name: string, db: number): Keyspace {
-    return this.node(name)
-      .cluster!.engines.find(each => each instanceof LeaderlessEngine)!
-      .keyspaces.get(db)!;
+    const value = this.heldAt(name, key, db)?.value;
+    return value && Buffer.from(value);
   }
 
   override waitingBytes(from: string, to: string): number {

@@ -1,5 +1,4 @@
 import { describe, expect, it, vi } from 'vitest';
-import type { Node } from '../../src/node/node.ts';
 import type { NodeOptions } from '../../src/node/options/node-options.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
@@ -183,12 +182,9 @@ describe('The old records of a keyspace that is in memory only now', () => {
 });
 
 /** A key whose replicas are these, in this order. */
-function keyOf(node: Node, replicas: string): string {
-  const { placement } = storeOf(node);
-  const namesOf = (key: string) => placement.replicasOf(slotOf(Buffer.from(key))).map(({ name }) => name);
-  return Array.from({ length: 1_000 }, (_, i) => `key ${i}`.replace(' ', '')).find(
-    key => namesOf(key).join() === replicas,
-  )!;
+function keyOf(nodes: Nodes, replicas: string): string {
+  const keys = Array.from({ length: 1_000 }, (_, i) => `key${i}`);
+  return keys.find(key => nodes.ownersOf(key).join() === replicas)!;
 }
 
 describe('A disk that accepts no writes', () => {
@@ -196,7 +192,7 @@ describe('A disk that accepts no writes', () => {
     const keyspaces = [{ ...SLOPPY, db: 0, replicas: 2, durability }];
     const nodes = three({ keyspaces, disk: { flushIntervalMs: 1_000, maxPendingBytes: 1 << 20 } });
     const [n1, n3] = [nodes.nodes.get('n1')!, nodes.nodes.get('n3')!];
-    const key = keyOf(n1, 'n1,n2');
+    const key = keyOf(nodes, 'n1,n2');
     nodes.lost = ({ from, to }) => from === 'n2' || to === 'n2';
     for (const name of ['n1', 'n3']) nodes.nodes.get(name)!.linkDown('n2');
     nodes.drives.get('n3')!.isFull = true;

@@ -1,10 +1,12 @@
 // @module-tag slow
+
 import { describe, expect, it } from 'vitest';
 import type { Node } from '../../src/node/node.ts';
 import type { NodeOptions } from '../../src/node/options/node-options.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
 import { EVENTUAL, QUORUM } from '../dynamo/test-network.ts';
+import { run } from './nodes-with-disks.ts';
 import { client, type Nodes, three } from './test-nodes.ts';
 
 const KEY = Buffer.from('k');
@@ -14,14 +16,6 @@ const ON_DISK: Partial<NodeOptions> = { keyspaces: [EVENTUAL, { ...QUORUM, durab
 function holds(node: Node): boolean {
   const { store } = leaderlessOf(node)!.keyspaces.get(1)!;
   return store.find(slotOf(KEY), store.hashOf(KEY), KEY) !== 0;
-}
-
-function run(nodes: Nodes, line: string): string {
-  const session = client(nodes.nodes.get('n1')!);
-  session.execute('SELECT 1');
-  session.execute(line);
-  nodes.advance(200);
-  return session.output().slice('+OK\r\n'.length);
 }
 
 function unlink(nodes: Nodes): void {
@@ -35,7 +29,7 @@ function unlink(nodes: Nodes): void {
 function forgottenKey(options: Partial<NodeOptions> = {}) {
   const nodes = three(options);
   const former = nodes.nodes.get('n3')!;
-  expect(run(nodes, 'SET k v')).toBe('+OK\r\n');
+  expect(run(nodes, nodes.node('n1'), 'SET k v', 1, 200)).toBe('+OK\r\n');
   for (const name of ['n1', 'n2']) former.linkDown(name);
   unlink(nodes);
   nodes.kill('n3');
@@ -46,7 +40,7 @@ function forgottenKey(options: Partial<NodeOptions> = {}) {
   nodes.linkAll();
   nodes.advance(20_000);
   expect([later.cluster?.rebuildingSlots, holds(later)]).toEqual([0, true]);
-  expect(run(nodes, 'DEL k')).toBe(':1\r\n');
+  expect(run(nodes, nodes.node('n1'), 'DEL k', 1, 200)).toBe(':1\r\n');
   nodes.advance(30_000);
   expect([...nodes.nodes.values()].map(holds)).toEqual([false, false, false]);
   unlink(nodes);
@@ -72,7 +66,7 @@ describe('A process that comes back after another has taken its name', () => {
     nodes.advance(15_000);
     expect(former.member.supersededBecause).toContain('another node has been started as n3, at ');
     expect(['n1', 'n2'].map(name => holds(nodes.nodes.get(name)!))).toEqual([false, false]);
-    expect(run(nodes, 'GET k')).toBe('$-1\r\n');
+    expect(run(nodes, nodes.node('n1'), 'GET k', 1, 200)).toBe('$-1\r\n');
     const session = client(former);
     session.execute('SET k again');
     expect(session.output()).toContain('-UNAVAILABLE another node has been started as n3');

@@ -11,11 +11,13 @@ import type { NodeOptions, NodePorts } from '../../src/node/options/node-options
 import { NEWEST_VERSION, OLDEST_PROPOSED_VERSION } from '../../src/protocol/redis/log-version.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { ScriptCompiler } from '../../src/scripting/compiled/script-compiler.ts';
+import { storedKeyspace } from '../../src/sim/checkers/stored-keyspace.ts';
 import { SimulatedCache } from '../../src/sim/disk/simulated-cache.ts';
 import { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
 import { NO_DISK_FAULTS, SimulatedDrive } from '../../src/sim/disk/simulated-drive.ts';
 import { VirtualTime } from '../../src/sim/world/virtual-clock.ts';
-import { EVENTUAL, QUORUM } from '../dynamo/test-network.ts';
+import type { StoredRecord } from '../../src/storage/records/record.ts';
+import { EVENTUAL, QUORUM, recordIn } from '../dynamo/test-network.ts';
 import { ManualNetwork, type Message } from '../support/manual-network.ts';
 import { nodeOptions } from '../support/node-options.ts';
 import { executeAlone } from './execute-alone.ts';
@@ -216,6 +218,11 @@ export class Nodes extends ManualNetwork<Envelope> {
   ownersOf(key: string, db = 0, seenBy = 'n1'): readonly string[] {
     const database = this.node(seenBy).cluster!.databaseOf(db)!;
     return database.replicasOf(slotOf(Buffer.from(key))).map(({ name }) => name);
+  }
+
+  /** The record in a node's own store, which may be a tombstone. */
+  heldAt(name: string, key: string, db = 0): StoredRecord | undefined {
+    return recordIn(storedKeyspace(this.node(name), db)!.store, key);
   }
 
   /** Sends commands on a new connection, and lets `ms` pass after each. @returns all replies. */

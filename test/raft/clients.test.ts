@@ -16,9 +16,7 @@ function elected(): { group: Group; outcomes: Outcomes } {
     decided: (peer: Peer, decision: Decision) => void outcomes.decisions.push([peer.id, decision]),
     answered: (peer: Peer, read: number) => void outcomes.reads.push([peer.id, read]),
   };
-  group.raft('a').campaign();
-  group.work(group.peer('a'));
-  group.settle();
+  group.elect('a');
   group.run(2);
   return { group, outcomes };
 }
@@ -34,8 +32,7 @@ describe('A proposal (§8)', () => {
 
   it('that is forwarded twice is appended once', () => {
     const { group, outcomes } = elected();
-    group.raft('b').propose(Buffer.from('x'));
-    group.work(group.peer('b'));
+    group.propose('b', 'x');
     const forward = group.wire.find(({ type }) => type === 'forward')!;
     group.deliver(forward);
     group.deliver(forward);
@@ -49,8 +46,7 @@ describe('A proposal (§8)', () => {
 
   it('that is lost in transit is forwarded again', () => {
     const { group } = elected();
-    group.raft('b').propose(Buffer.from('x'));
-    group.work(group.peer('b'));
+    group.propose('b', 'x');
     group.wire = [];
     group.run(15);
     expect(group.peer('b').machine.commands).toEqual(['x']);
@@ -58,8 +54,7 @@ describe('A proposal (§8)', () => {
 
   it('that only a replaced leader has in its log is decided as dropped', () => {
     const { group, outcomes } = elected();
-    group.raft('a').propose(Buffer.from('x'));
-    group.work(group.peer('a'));
+    group.propose('a', 'x');
     group.wire = [];
     group.run(60, ({ from, to }) => from === 'a' || to === 'a');
     group.run(20);
@@ -103,8 +98,7 @@ describe('A proposal (§8)', () => {
 describe('A read (ReadIndex, thesis §6.4)', () => {
   it('is answered on any member once a majority has confirmed the leader and all earlier commits are applied', () => {
     const { group, outcomes } = elected();
-    group.raft('a').propose(Buffer.from('x'));
-    group.work(group.peer('a'));
+    group.propose('a', 'x');
     group.settle(({ to, type }) => to === 'c' && type === 'append');
     expect(group.raft('c').read()).toEqual({ number: 1 });
     group.work(group.peer('c'));
@@ -165,8 +159,7 @@ describe('A read (ReadIndex, thesis §6.4)', () => {
 describe('A transfer of leadership (thesis §3.10)', () => {
   it('brings the target up to date and lets it win at once', () => {
     const { group } = elected();
-    group.raft('a').propose(Buffer.from('x'));
-    group.work(group.peer('a'));
+    group.propose('a', 'x');
     group.wire = [];
     expect(group.raft('a').transferLeadership('c')).toBeUndefined();
     expect(group.raft('a').propose(Buffer.from('y'))).toEqual({ refusal: { reason: 'transferring' } });

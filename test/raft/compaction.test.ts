@@ -5,13 +5,10 @@ import { Group, type Peer, TIGHT_LIMITS } from './group.ts';
 /** A group in which c has missed everything, and the leader a has compacted what c needs. */
 function behind(limits = TIGHT_LIMITS): Group {
   const group = new Group(['a', 'b', 'c'], { limits });
-  group.raft('a').campaign();
-  group.work(group.peer('a'));
-  group.settle();
+  group.elect('a');
   group.stop(group.peer('c'));
   for (let i = 0; i < 12; i++) {
-    group.raft('a').propose(Buffer.from(`command ${i}`));
-    group.work(group.peer('a'));
+    group.propose('a', `command ${i}`);
     group.settle();
   }
   group.compact(group.peer('a'));
@@ -54,8 +51,7 @@ describe('Compaction (§7)', () => {
 
   it('survives a restart: the member starts with its snapshot and the entries after it', () => {
     const group = behind();
-    group.raft('a').propose(Buffer.from('behind it'));
-    group.work(group.peer('a'));
+    group.propose('a', 'behind it');
     group.settle();
     group.stop(group.peer('a'));
     group.start(group.peer('a'));
@@ -93,8 +89,7 @@ describe('A follower that needs compacted entries', () => {
     expect(sent).toBeGreaterThan(5);
     expect(most).toBeGreaterThan(2);
     expect(commands(group.peer('c'))).toBe(12);
-    group.raft('a').propose(Buffer.from('more'));
-    group.work(group.peer('a'));
+    group.propose('a', 'more');
     group.settle();
     expect(commands(group.peer('c'))).toBe(13);
   });
@@ -130,8 +125,7 @@ describe('A follower that needs compacted entries', () => {
   it('gets a newer snapshot if the leader has made one in the meantime', () => {
     const group = behind();
     group.run(3, message => message.type === 'snapshot' && message.chunk.offset > 24);
-    group.raft('a').propose(Buffer.from('newer'));
-    group.work(group.peer('a'));
+    group.propose('a', 'newer');
     group.settle(({ to }) => to === 'c');
     group.compact(group.peer('a'));
     group.run(40);

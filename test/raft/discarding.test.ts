@@ -4,8 +4,7 @@ import { Group, TIGHT_LIMITS } from './group.ts';
 
 function commit(group: Group, leader: string, count: number, lost?: (message: Message) => boolean): void {
   for (let i = 0; i < count; i++) {
-    group.raft(leader).propose(Buffer.from(`command ${i}`));
-    group.work(group.peer(leader));
+    group.propose(leader, `command ${i}`);
     group.settle(lost);
   }
 }
@@ -15,9 +14,7 @@ const isLaterChunk = (message: Message): boolean => message.type === 'snapshot' 
 /** c has acknowledged 6 commands, missed 6 more, and then received the first chunk of a's snapshot. */
 function interrupted(beforeAcknowledged = (_: Group): void => {}): Group {
   const group = new Group(['a', 'b', 'c'], { limits: { ...TIGHT_LIMITS, discardsBeforeSnapshot: true } });
-  group.raft('a').campaign();
-  group.work(group.peer('a'));
-  group.settle();
+  group.elect('a');
   commit(group, 'a', 2);
   beforeAcknowledged(group);
   commit(group, 'a', 4);

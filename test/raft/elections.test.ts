@@ -4,9 +4,7 @@ import { Group } from './group.ts';
 
 function elected(voters = ['a', 'b', 'c'], leader = 'a'): Group {
   const group = new Group(voters);
-  group.raft(leader).campaign();
-  group.work(group.peer(leader));
-  group.settle();
+  group.elect(leader);
   expect(group.leader()?.id).toBe(leader);
   return group;
 }
@@ -119,8 +117,7 @@ describe('A leader', () => {
   it('can be elected although a member with a shorter log has begun a later term', () => {
     // c has begun term 3 and voted for itself, but its log is shorter. a has the longer log, so it must begin term 4.
     const group = elected();
-    group.raft('a').propose(Buffer.from('x'));
-    group.work(group.peer('a'));
+    group.propose('a', 'x');
     group.settle(only('a', 'b'));
     group.stop(group.peer('b'));
     group.deliver({ type: 'stale-term', from: 'b', to: 'c', term: 3 });

@@ -199,6 +199,19 @@ export class Group {
     this.work(peer);
   }
 
+  /** Lets a member campaign, and delivers all messages. */
+  elect(id: MemberId): void {
+    this.raft(id).campaign();
+    this.work(this.peer(id));
+    this.settle();
+  }
+
+  /** Proposes a command at a member, and carries out the effects. */
+  propose(id: MemberId, command: string): void {
+    this.raft(id).propose(Buffer.from(command));
+    this.work(this.peer(id));
+  }
+
   /** Ticks all members and delivers all messages, `ticks` times. `lost` selects messages that are not delivered. */
   run(ticks: number, lost: (message: Message) => boolean = () => false): void {
     for (let i = 0; i < ticks; i++) {

@@ -7,9 +7,7 @@ const LARGE = Buffer.alloc(2 << 20, 'large');
 
 function led(): Group {
   const group = new Group(['a', 'b', 'c'], { limits: { ...TIGHT_LIMITS, maxCommandBytes: 4 << 20 } });
-  group.raft('a').campaign();
-  group.work(group.peer('a'));
-  group.settle();
+  group.elect('a');
   return group;
 }
 

@@ -5,9 +5,7 @@ import { Group } from './group.ts';
 
 function elected(voters = ['a', 'b', 'c']): Group {
   const group = new Group(voters);
-  group.raft('a').campaign();
-  group.work(group.peer('a'));
-  group.settle();
+  group.elect('a');
   group.run(2);
   return group;
 }
@@ -37,8 +35,7 @@ describe('A member that joins (§6, thesis §4.2.1)', () => {
     changed(group, 'add-learner', 'd');
     expect(membersOf(group, 'd')).toMatchObject({ voters: ['a'], learners: ['d'] });
     group.stop(group.peer('d'));
-    group.raft('a').propose(Buffer.from('x'));
-    group.work(group.peer('a'));
+    group.propose('a', 'x');
     expect(group.peer('a').machine.commands).toEqual(['x']);
   });
 
@@ -66,8 +63,7 @@ describe('A member that joins (§6, thesis §4.2.1)', () => {
     change(group, 'add-learner', 'd');
     group.settle(without('d'));
     for (let i = 0; i < 10; i++) {
-      group.raft('a').propose(Buffer.from(`${i}`));
-      group.work(group.peer('a'));
+      group.propose('a', `${i}`);
       group.settle(without('d'));
     }
     expect(change(group, 'promote', 'd')).toMatchObject({ refusal: { reason: 'learner-behind', match: 0 } });
@@ -77,8 +73,7 @@ describe('A member that joins (§6, thesis §4.2.1)', () => {
 
   it('after losing its log is another member: it joins as a learner with a new id', () => {
     const group = elected();
-    group.raft('a').propose(Buffer.from('x'));
-    group.work(group.peer('a'));
+    group.propose('a', 'x');
     group.settle();
     group.stop(group.peer('c'));
     group.join('c2');

@@ -7,9 +7,7 @@ import { Group, TIGHT_LIMITS } from './group.ts';
 
 function elected(limits: ConstructorParameters<typeof Group>[1] = {}): Group {
   const group = new Group(['a', 'b', 'c'], limits);
-  group.raft('a').campaign();
-  group.work(group.peer('a'));
-  group.settle();
+  group.elect('a');
   group.run(2);
   return group;
 }

@@ -23,22 +23,15 @@ function elect(group: Group, leader: string, voters: readonly string[]): void {
   expect(group.leader()?.id).toBe(leader);
 }
 
-function propose(group: Group, leader: string, text: string): void {
-  group.raft(leader).propose(Buffer.from(text));
-  group.work(group.peer(leader));
-}
-
 describe('A vote', () => {
   it("is refused to a candidate whose log lacks entries of the voter's (§5.4.1)", () => {
     const group = new Group(['a', 'b', 'c']);
     elect(group, 'a', ['b', 'c']);
     group.settle();
-    propose(group, 'a', 'x');
+    group.propose('a', 'x');
     group.run(4, between('a', 'b'));
     group.stop(group.peer('a'));
-    group.raft('c').campaign();
-    group.work(group.peer('c'));
-    group.settle();
+    group.elect('c');
     expect(group.raft('c').role).not.toBe('leader');
     group.run(50);
     expect(group.leader()!.id).toBe('b');
@@ -52,7 +45,7 @@ describe('A member whose disk has lost acknowledged entries', () => {
     const group = new Group(['a', 'b', 'c']);
     elect(group, 'a', ['b', 'c']);
     group.run(4);
-    for (const text of ['x', 'y', 'z']) propose(group, 'a', text);
+    for (const text of ['x', 'y', 'z']) group.propose('a', text);
     group.run(4, between('a', 'b'));
     const b = group.peer('b');
     group.stop(b);
@@ -87,10 +80,10 @@ describe('An entry of an earlier term (§5.4.2, figure 8)', () => {
   function figure8(): Group {
     const group = new Group(['s1', 's2', 's3', 's4', 's5'], { limits: { ...TIGHT_LIMITS, maxBatchBytes: 1 } });
     elect(group, 's1', ['s2', 's3', 's4']);
-    propose(group, 's1', 'old');
+    group.propose('s1', 'old');
     group.run(4, between('s1', 's2'));
     elect(group, 's5', ['s3', 's4']);
-    propose(group, 's5', 'rival');
+    group.propose('s5', 'rival');
     elect(group, 's1', ['s2', 's3', 's4']);
     const term = group.raft('s1').term;
     // Delivers entries of earlier terms, but none of the current term.

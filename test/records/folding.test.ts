@@ -13,9 +13,7 @@ const WAIT_MS = 120_000;
 function restart(nodes: CrdtNodes, name: string): void {
   nodes.advance(500);
   nodes.crash(name);
-  nodes.start(name);
-  nodes.advance(100);
-  nodes.connect(name);
+  nodes.bringBack(name);
   nodes.advance(3_000);
 }
 

@@ -70,9 +70,7 @@ describe.for([1, 3])('With %i shards', shards => {
     const nodes = new ShardedNodes({ shards, durability: 'sync' });
     fill(nodes.client('n1', CREATE), 90);
     nodes.kill('n2');
-    nodes.start('n2');
-    nodes.advance(100);
-    nodes.connect('n2');
+    nodes.bringBack('n2');
     nodes.advance(3_000);
     const pages = [0, 1, 2].map(i => nodes.client(`n${i + 1}`).ask(`FT.SEARCH i * NOCONTENT LIMIT ${30 * i} 30`));
     expect(new Set(pages.flatMap(page => (page as Reply[]).slice(1))).size).toBe(90);
@@ -247,9 +245,7 @@ describe('Indexes count towards maxmemory', () => {
     nodes.kill(fullest);
     nodes.advance(2_000);
     const slowBuild = vi.spyOn(IndexSet.prototype, 'work').mockReturnValue(false);
-    nodes.start(fullest);
-    nodes.advance(100);
-    nodes.connect(fullest);
+    nodes.bringBack(fullest);
     nodes.advance(1_000);
     const client = nodes.client(first!.voters.find(name => name !== fullest)!);
     const documents = client.ask('DBSIZE');

@@ -13,10 +13,6 @@ import { groupOf, groupSeenBy, ON_DISK, STRONG, StrongClient, threeStrong, withS
 const NAMES = ['n1', 'n2', 'n3'];
 const WIDE: KeyspacePolicy = { ...ON_DISK, lastDb: 15 };
 
-function callAll(client: StrongClient, ...commands: readonly string[]): string {
-  return commands.map(command => client.call(command).trim()).join(' ');
-}
-
 describe('A keyspace with several databases', () => {
   it('reaches a voter on disk by a snapshot, and survives its restart', SLOW, () => {
     const nodes = new Nodes({ keyspaces: [EVENTUAL, WIDE], engines: withShortLogs }).bootstrap(3, 5_000);
@@ -26,10 +22,10 @@ describe('A keyspace with several databases', () => {
       nodes.advance(5_000);
     };
     const client = new StrongClient(nodes, 'n1');
-    callAll(client, 'SELECT 5', 'SET stale 1');
+    client.callAll('SELECT 5', 'SET stale 1');
     nodes.kill('n3');
     nodes.advance(3_000);
-    callAll(client, 'DEL stale', 'SELECT 15', `RPUSH list ${'element '.repeat(2_000)}last`, 'SWAPDB 15 3', 'SET k 15');
+    client.callAll('DEL stale', 'SELECT 15', `RPUSH list ${'element '.repeat(2_000)}last`, 'SWAPDB 15 3', 'SET k 15');
     for (let i = 0; i < 12; i++) client.call('INCR k');
     const stateOf = (name: string): unknown => {
       const { databases, replica } = groupOf(nodes, name).machine;
@@ -46,20 +42,20 @@ describe('A keyspace with several databases', () => {
     nodes.kill('n3');
     restart('n3');
     expect(stateOf('n3')).toEqual(stateOf('n1'));
-    expect(callAll(new StrongClient(nodes, 'n3'), 'LLEN list', 'SELECT 15', 'INCR k')).toBe(':2001 +OK :28');
+    expect(new StrongClient(nodes, 'n3').callAll('LLEN list', 'SELECT 15', 'INCR k')).toBe(':2001 +OK :28');
   });
 
   it('is usable if a voter is lost before the first write', () => {
     const nodes = threeStrong(WIDE);
     nodes.kill('n3');
     nodes.advance(3_000);
-    expect(callAll(new StrongClient(nodes, 'n1'), 'SELECT 9', 'INCR n')).toBe('+OK :1');
+    expect(new StrongClient(nodes, 'n1').callAll('SELECT 9', 'INCR n')).toBe('+OK :1');
   });
 
   it('refuses FLUSHALL and scripts on a node that has not learned the log version', SLOW, () => {
     const nodes = threeStrong(WIDE);
     const client = new StrongClient(nodes, 'n1');
-    callAll(client, 'SET k 3', 'SELECT 7', 'SET k 7');
+    client.callAll('SET k 3', 'SELECT 7', 'SET k 7');
     nodes.lost = ({ to, bytes }) => to === 'n4' && bytes[0] === MessageType.strong;
     nodes.add('n4', { keyspaces: [EVENTUAL, WIDE], expectNodes: 9 });
     for (const name of NAMES) nodes.link(name, 'n4');
@@ -71,7 +67,7 @@ describe('A keyspace with several databases', () => {
     nodes.lost = () => false;
     nodes.advance(2_000);
     for (const each of late) expect(each.replies()).toMatch(/^-UNAVAILABLE/);
-    expect(callAll(client, 'EXISTS k', 'SELECT 3', 'EXISTS k')).toBe(':1 +OK :1');
+    expect(client.callAll('EXISTS k', 'SELECT 3', 'EXISTS k')).toBe(':1 +OK :1');
   });
 
   it('redelivers an element to the database that it came from', SLOW, () => {
@@ -79,8 +75,8 @@ describe('A keyspace with several databases', () => {
     const { leader } = groupSeenBy(nodes, 'n1');
     const doomed = NAMES.find(name => name !== leader)!;
     const producer = new StrongClient(nodes, leader!);
-    callAll(producer, 'SELECT 7', 'RPUSH q confirmed lost');
-    expect(callAll(new StrongClient(nodes, doomed), 'SELECT 7', 'BLPOP q 0', 'BLPOP q 0')).toMatch(/lost$/);
+    producer.callAll('SELECT 7', 'RPUSH q confirmed lost');
+    expect(new StrongClient(nodes, doomed).callAll('SELECT 7', 'BLPOP q 0', 'BLPOP q 0')).toMatch(/lost$/);
     nodes.kill(doomed);
     nodes.advance(GRACE_MS + 3_000);
     expect(producer.call('LRANGE q 0 -1')).toBe('*1\r\n$4\r\nlost\r\n');
@@ -89,17 +85,17 @@ describe('A keyspace with several databases', () => {
   it('does not redeliver an element because its database was swapped before the confirmation', SLOW, () => {
     const nodes = threeStrong({ ...WIDE, redeliveryWindowMs: 1_000 });
     const client = new StrongClient(nodes, 'n1');
-    callAll(new StrongClient(nodes, 'n2'), 'RPUSH q job', 'BLPOP q 0');
+    new StrongClient(nodes, 'n2').callAll('RPUSH q job', 'BLPOP q 0');
     client.call('SWAPDB 3 4');
     nodes.advance(GRACE_MS + 3_000);
-    expect(callAll(client, 'DBSIZE', 'SELECT 4', 'DBSIZE')).toBe(':0 +OK :0');
+    expect(client.callAll('DBSIZE', 'SELECT 4', 'DBSIZE')).toBe(':0 +OK :0');
   });
 
   it('gives no default TTL to a persistent key that moves', SLOW, () => {
     const client = new StrongClient(threeStrong({ ...WIDE, ttlMs: 100_000 }), 'n1');
     for (const create of ['SET k v', 'RPUSH k v', `RPUSH k ${'v '.repeat(3_000)}v`]) {
-      callAll(client, 'SELECT 3', 'FLUSHALL', create, 'PERSIST k', 'RENAME k a', 'COPY a b', 'MOVE b 4');
-      expect(callAll(client, 'TTL a', 'SELECT 4', 'TTL b')).toBe(':-1 +OK :-1');
+      client.callAll('SELECT 3', 'FLUSHALL', create, 'PERSIST k', 'RENAME k a', 'COPY a b', 'MOVE b 4');
+      expect(client.callAll('TTL a', 'SELECT 4', 'TTL b')).toBe(':-1 +OK :-1');
     }
   });
 
@@ -151,14 +147,14 @@ describe('A keyspace with several databases', () => {
   it('allocates nothing for databases that are only read', () => {
     const nodes = threeStrong(WIDE);
     const client = new StrongClient(nodes, 'n1');
-    for (const db of [4, 15]) callAll(client, `SELECT ${db}`, 'GET k', 'DBSIZE', 'SCAN 0', 'WATCH k', 'BLPOP q 0.01');
+    for (const db of [4, 15]) client.callAll(`SELECT ${db}`, 'GET k', 'DBSIZE', 'SCAN 0', 'WATCH k', 'BLPOP q 0.01');
     expect(NAMES.map(name => groupOf(nodes, name).machine.databases.all.length)).toEqual([1, 1, 1]);
   });
 
   it('cannot be entered or left inside a transaction', () => {
     const client = new StrongClient(threeStrong(WIDE), 'n1');
-    expect(callAll(client, 'MULTI', 'SELECT 0', 'EXEC')).toMatch(/SELECT 0 cannot run in a transaction.*EXECABORT/);
-    expect(callAll(client, 'SET k v', 'MOVE k 0')).toBe('+OK -ERR DB index is out of range');
-    expect(callAll(client, 'SELECT 0', 'MULTI', 'SELECT 9')).toMatch(/SELECT 9 cannot run in a transaction/);
+    expect(client.callAll('MULTI', 'SELECT 0', 'EXEC')).toMatch(/SELECT 0 cannot run in a transaction.*EXECABORT/);
+    expect(client.callAll('SET k v', 'MOVE k 0')).toBe('+OK -ERR DB index is out of range');
+    expect(client.callAll('SELECT 0', 'MULTI', 'SELECT 9')).toMatch(/SELECT 9 cannot run in a transaction/);
   });
 });

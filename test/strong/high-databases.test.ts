@@ -13,10 +13,6 @@ import { groupOf, ON_DISK, StrongClient, withShortLogs } from './strong-nodes.ts
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
 
-function callAll(client: StrongClient, ...commands: readonly (string | readonly string[])[]): string {
-  return commands.map(command => client.call(command).trim()).join(' ');
-}
-
 it.each([
   [1, '16', 0],
   [64, '64', 0],
@@ -83,8 +79,8 @@ describe('Databases above 15', () => {
     const fill = `for db = 0, 255 do
       redis.call('SELECT', db) redis.call('MSET', 'k', db, 'gone', 1) redis.call('DEL', 'gone') end`;
     // The blocking pop creates the internal dataset.
-    callAll(client, 'RPUSH q a', 'BLPOP q 0', ['EVAL', fill, '0'], 'SELECT 255');
-    callAll(client, `RPUSH list ${'element '.repeat(2_000)}last`, 'SWAPDB 255 16');
+    client.callAll('RPUSH q a', 'BLPOP q 0', ['EVAL', fill, '0'], 'SELECT 255');
+    client.callAll(`RPUSH list ${'element '.repeat(2_000)}last`, 'SWAPDB 255 16');
     for (let i = 0; i < 12; i++) client.call('INCR k');
     start('n3');
     expect(stateOf('n3')).toEqual(stateOf('n1'));
@@ -92,7 +88,7 @@ describe('Databases above 15', () => {
     start('n3');
     expect(stateOf('n3')).toEqual(stateOf('n1'));
     const reads = ['SELECT 16', 'LLEN list', 'INCR k', 'SELECT 255', 'INCR k', 'SELECT 256'];
-    expect(callAll(new StrongClient(nodes, 'n3'), ...reads)).toBe(
+    expect(new StrongClient(nodes, 'n3').callAll(...reads)).toBe(
       '+OK :2001 :256 +OK :29 -ERR DB index is out of range',
     );
   });

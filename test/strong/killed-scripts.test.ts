@@ -38,9 +38,7 @@ class ScriptNodes extends LinkedNodes {
 
   restart(...names: readonly string[]): void {
     for (const name of names) this.kill(name);
-    for (const name of names) this.start(name);
-    this.advance(200);
-    for (const name of names) this.connect(name);
+    this.bringBack(...names);
   }
 
   /** Makes the others compact their logs. */
@@ -249,8 +247,7 @@ describe('A script that has written', () => {
     nodes.disconnect(lagging);
     nodes.write(leader, 30);
     const caller = begin(nodes, leader, LONG_WRITER, 1_500);
-    nodes.disconnect(lost);
-    nodes.kill(lost);
+    nodes.stop(lost);
     nodes.connect(lagging);
     expect(replyOf(nodes, caller)).toBe(':1');
     nodes.expectEqualReplicas();
@@ -267,8 +264,7 @@ describe('A script that has written', () => {
     nodes.client(leader, 'SETRANGE large 20000000 x');
     nodes.write(leader, 30);
     begin(nodes, leader, LONG_WRITER, 1_500);
-    nodes.disconnect(lost);
-    nodes.kill(lost);
+    nodes.stop(lost);
     nodes.connect(lagging);
     let chunks = 0;
     const { lost: isLost } = nodes;
@@ -371,8 +367,7 @@ describe('A recovery with an endless script that has written', SLOW, () => {
     nodes.disconnect(behind);
     begin(nodes, leader, ENDLESS_WRITER, 1_500);
     nodes.disconnect(leader);
-    nodes.disconnect(lost);
-    nodes.kill(lost);
+    nodes.stop(lost);
     nodes.advance(10_000);
     expect(call(nodes, behind, 'COTERIE GROUPS BOOTSTRAP 0 FORCE')).toBe('+OK');
     nodes.connect(leader);

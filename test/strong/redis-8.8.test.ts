@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { SLOW } from '../support/long.ts';
-import { groupSeenBy, StrongClient, threeStrong } from './strong-nodes.ts';
+import { groupSeenBy, StrongClient, threeStrong, waiting } from './strong-nodes.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 
@@ -10,12 +10,7 @@ function withPendingEntry() {
   const client = new StrongClient(nodes, 'n1');
   for (const line of ['XADD s 1-1 f v', 'XGROUP CREATE s g 0', 'XREADGROUP GROUP g first STREAMS s >'])
     client.call(line);
-  const block = (line: string): StrongClient => {
-    const blocked = new StrongClient(nodes, 'n2');
-    expect(blocked.call(line)).toBe('');
-    return blocked;
-  };
-  return { nodes, client, block };
+  return { nodes, client, block: (line: string) => waiting(nodes, 'n2', line) };
 }
 
 const CLAIM = 'XREADGROUP GROUP g second BLOCK 0 CLAIM 20000 STREAMS s >';

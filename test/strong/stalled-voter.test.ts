@@ -33,12 +33,7 @@ function count(nodes: Nodes, node: string, times: number): { replies: string[]; 
   for (let i = 0; i < times; i++) {
     const client = new StrongClient(nodes, node);
     const fromMs = nodes.nowMs;
-    client.send('INCR n');
-    let reply = '';
-    while (reply === '') {
-      nodes.advance(20);
-      reply = client.replies();
-    }
+    const reply = client.callUntilReply('INCR n');
     result.longestMs = Math.max(result.longestMs, nodes.nowMs - fromMs);
     if (reply.startsWith('-INDETERMINATE')) result.unknown++;
     else result.replies.push(reply);

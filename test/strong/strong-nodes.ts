@@ -1,3 +1,4 @@
+import { expect } from 'vitest';
 import type { ServerGroup } from '../../src/commands/ports/replication.ts';
 import type { KeyspacePolicy } from '../../src/engine-host/policy.ts';
 import { type EngineFactory, makeEngines } from '../../src/node/member/make-engines.ts';
@@ -84,4 +85,30 @@ export class StrongClient {
     this.#nodes.advance(200);
     return this.replies();
   }
+
+  /** Like `call` for each command. @returns the replies, trimmed, with spaces between them. */
+  callAll(...commands: readonly Command[]): string {
+    return commands.map(command => this.call(command).trim()).join(' ');
+  }
+
+  /** Sends a command, and lets time pass until there is a reply. */
+  callUntilReply(command: Command): string {
+    this.send(command);
+    for (;;) {
+      this.#nodes.advance(20);
+      const reply = this.replies();
+      if (reply !== '') return reply;
+    }
+  }
+}
+
+/** Sends a blocking command from a new client, which has to wait. */
+export function waiting(nodes: Nodes, node: string, command: string): StrongClient {
+  const client = new StrongClient(nodes, node);
+  expect(client.call(command)).toBe('');
+  return client;
+}
+
+export function lastIndex(nodes: Nodes): number {
+  return groupSeenBy(nodes, 'n1').lastEntry.index;
 }

@@ -330,8 +330,7 @@ describe('Anti-entropy', () => {
 
   it('counts nothing as merged from a node with another number of replicas, and logs that once', () => {
     const network = new TestNetwork({ nodes: 4, keyspaces: [EVENTUAL] });
-    network.set('n1', 'k', 'v', 0);
-    network.settle();
+    network.store('n1', 'k', 'v', 0);
     network.restartEmpty('n4', [{ ...EVENTUAL, replicas: 2 }]);
     const { rebuild } = network.keyspace('n4', 0);
     const { slotsLeft } = rebuild;
@@ -466,8 +465,7 @@ describe('A node that rebuilds its data', () => {
     () => {
       const network = new TestNetwork({ nodes: 3 });
       network.lost = about('n1');
-      network.set('n2', 'k', 'v');
-      network.settle();
+      network.store('n2', 'k', 'v');
       network.lost = () => false;
       network.kill('n2');
       network.cut('n1', 'n3');

@@ -35,8 +35,7 @@ function heldByFormerOwner() {
   const { network, merge } = joining();
   network.adopt(merge);
   const moving = movingKey(network);
-  network.set(moving.stays[0], moving.key, 'v');
-  network.settle();
+  network.store(moving.stays[0], moving.key, 'v');
   finish(network, merge);
   network.hold(message => message.type === 'syncOpen' && message.from === moving.leaves);
   return { network, ...moving };
@@ -85,8 +84,7 @@ describe('A record of a slot that the node no longer owns', () => {
 
   it('is kept by a node that is no longer a member, and offered to no node', () => {
     const { network } = joining();
-    network.set('n1', 'k', 'v');
-    network.settle();
+    network.store('n1', 'k', 'v');
     const forgotten = withoutMember(network.topology, 'n3', true);
     network.adopt(forgotten);
     network.adopt(advanced(forgotten), ['n1', 'n2', 'n3']);
@@ -98,12 +96,10 @@ describe('A record of a slot that the node no longer owns', () => {
     const { network, merge } = joining();
     network.adopt(merge);
     const { key, slot, leaves, stays } = movingKey(network);
-    network.set(stays[0], key, 'old');
-    network.settle();
+    network.store(stays[0], key, 'old');
     network.hold(message => message.type === 'syncOpen' && message.from === leaves);
     finish(network, merge);
-    network.set(stays[0], key, 'new');
-    network.settle();
+    network.store(stays[0], key, 'new');
     network.release();
     network.advance(10_000);
     expect(network.node(leaves).engine.handoff.any).toBe(false);
@@ -262,8 +258,7 @@ describe('A record of a slot that the node no longer owns', () => {
     const { network, merge } = joining();
     network.adopt(merge);
     const { key, leaves, stays } = movingKey(network);
-    network.set(stays[0], key, 'v');
-    network.settle();
+    network.store(stays[0], key, 'v');
     network.hold(message => message.from === leaves && message.type === 'syncOpen');
     finish(network, merge);
     network.del(stays[0], key);

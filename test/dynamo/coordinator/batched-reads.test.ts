@@ -38,8 +38,7 @@ describe('Quorum reads of one event-loop iteration', () => {
     network.hold(ofType('batchedReadReply'));
     const outcomes = readAll(network);
     network.settle();
-    network.set('n1', KEYS[3]!, 'newer');
-    network.settle();
+    network.store('n1', KEYS[3]!, 'newer');
     network.release();
     expect(outcomes.map(only)).toEqual(KEYS.map((key, i) => read(i === 3 ? 'newer' : `of ${key}`)));
   });
@@ -79,8 +78,7 @@ describe('Quorum reads of one event-loop iteration', () => {
   test('are refused when too many wait', () => {
     const network = new TestNetwork({ nodes: 3, limits: { maxPendingOperations: 10 } });
     for (const key of KEYS) {
-      network.set('n1', key, 'v');
-      network.settle();
+      network.store('n1', key, 'v');
     }
     const outcomes = readAll(network);
     network.settle();

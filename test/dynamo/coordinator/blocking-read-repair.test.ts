@@ -48,13 +48,11 @@ describe('A read with blocking repair', () => {
 
   it.each(['pending', 'acknowledged'])("does not repeat its coordinator's write that is %s", state => {
     const network = threeNodes();
-    network.set('n1', 'k', 'old', DB);
-    network.settle();
+    network.store('n1', 'k', 'old', DB);
     network.hold(({ type }) => type === 'readReply' || (state === 'pending' && type === 'replicated'));
     const outcome = network.write('n1', 'k', { kind: 'expire', atMs: 0, condition: 'expiring' }, DB);
     network.settle();
-    network.set('n1', 'k', 'new', DB);
-    network.settle();
+    network.store('n1', 'k', 'new', DB);
     network.sent.length = 0;
     network.release();
     expect(only(outcome)).toEqual({ status: 'written', applied: false, before: undefined });
@@ -82,8 +80,7 @@ describe('A read with blocking repair', () => {
 
   it('sends nothing and does not wait if R replicas hold the newest version', () => {
     const network = threeNodes();
-    network.set('n1', 'k', 'v', DB);
-    network.settle();
+    network.store('n1', 'k', 'v', DB);
     network.sent.length = 0;
     const outcome = network.get('n1', 'k', DB);
     network.settle();
@@ -127,8 +124,7 @@ describe('A read with blocking repair', () => {
     network.restartEmpty(ASKED);
     network.lost = ({ from, to, type }) =>
       type.startsWith('sync') || (from === 'n1' && to === SPARED && type === 'replicate');
-    network.set('n1', 'k', 'v', DB);
-    network.settle();
+    network.store('n1', 'k', 'v', DB);
     expect(network.valueAt(ASKED, 'k', DB)).toBe('v');
     const outcome = network.get('n1', 'k', DB);
     network.advance(400);

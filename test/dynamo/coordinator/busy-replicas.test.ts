@@ -77,16 +77,14 @@ it('A stall of the coordinator does not count against its replicas', () => {
 
 it('A write of a hot key is retried, not failed, if replicas know it only from the version that it lost to', () => {
   const network = new TestNetwork({ nodes: 3 });
-  network.set('n1', 'k', 'first');
-  network.settle();
+  network.store('n1', 'k', 'first');
   const outcomes = network.set('n1', 'k', 'contested');
   network.hold(message => between('n1', 'n3')(message) || between('n2', 'n1', 'replicated')(message));
   network.node('n2').wallOffsetMs = 5;
   network.plant('n2', 'k', 'newer');
   network.settle();
   // n2 has merged the write into its version vector, and passes that on. n1 serves a read, so it needs n3's response.
-  network.set('n2', 'k', 'newest');
-  network.settle();
+  network.store('n2', 'k', 'newest');
   const reads = network.get('n1', 'k');
   network.advance(40);
   expect(only(reads)).toMatchObject({ value: 'newest' });

@@ -60,8 +60,7 @@ describe('An unacknowledged write that was read and then replaced', () => {
     const first = network.set('n1', 'k', 'first');
     network.settle();
     expect(readAt(network, 'n3')).toEqual(read('first'));
-    network.set('n3', 'k', 'second');
-    network.settle();
+    network.store('n3', 'k', 'second');
     network.lost = () => false;
     network.advance(200);
     expect(readAt(network, 'n3')).toEqual(read('second'));
@@ -73,12 +72,10 @@ describe('An unacknowledged write that was read and then replaced', () => {
     const lost = [between('n2', 'n1', 'replicated'), between('n2', 'n1', 'read'), between('n1', 'n3')];
     const repairOfN3 = between('n2', 'n3', 'replicate');
     network.lost = message => repairOfN3(message) || lost.some(matches => matches(message));
-    network.set('n1', 'k', 'first');
-    network.settle();
+    network.store('n1', 'k', 'first');
     expect(readAt(network, 'n2')).toEqual(read('first'));
     network.lost = message => lost.some(matches => matches(message));
-    network.set('n2', 'k', 'second');
-    network.settle();
+    network.store('n2', 'k', 'second');
     network.lost = between('n2', 'n1', 'replicated');
     network.advance(200);
     expect(readAt(network, 'n2')).toEqual(read('second'));

@@ -184,8 +184,7 @@ describe('A node that holds no copy of the key', () => {
 
   it('gives a read to another replica if the first is slow or lost', () => {
     const { network, replicas, stranger } = fiveNodes();
-    network.set(replicas[0], KEY, 'v');
-    network.settle();
+    network.store(replicas[0], KEY, 'v');
     network.lost = message => message.to === replicas[0] && message.type === 'forward';
     const slow = network.get(stranger, KEY);
     network.advance(20);
@@ -251,8 +250,7 @@ describe('A node that holds no copy of the key', () => {
   it('ignores a late response to an operation from before its restart', () => {
     const { network, replicas, stranger } = fiveNodes();
     network.hold(ofType('replicated'));
-    network.set(stranger, KEY, 'of before');
-    network.settle();
+    network.store(stranger, KEY, 'of before');
     network.kill(stranger);
     network.restartEmpty(stranger);
     network.settle();
@@ -279,8 +277,7 @@ describe('A replica that gets a forwarded operation', () => {
     const { network, stranger } = fiveNodes();
     network.hold(ofType('forward'));
     const outcomes = network.set(stranger, KEY, 'v'.repeat(100_000));
-    network.set(stranger, KEY, 'w');
-    network.settle();
+    network.store(stranger, KEY, 'w');
     const short = network.sent.findLast(ofType('forward'))!;
     const bytes = Buffer.from(short.bytes);
     bytes.writeDoubleBE(bytes.readDoubleBE(1) + 2 ** 17, 1);

@@ -99,19 +99,16 @@ describe('A quorum SET whose coordinator has missed an increment', () => {
 
   it('leaves it at W = 1, which promises no order', () => {
     const network = missedByN1();
-    network.set('n1', 'c', '0', 1, 1);
-    network.settle();
+    network.store('n1', 'c', '0', 1, 1);
     expect(valuesOf(network, 'n2')).toEqual([read('5')]);
   });
 });
 
 it('A quorum SET of an ordinary key takes one round', () => {
   const network = new TestNetwork({ nodes: 3 });
-  network.set('n2', 'c', '1');
-  network.settle();
+  network.store('n2', 'c', '1');
   network.sent.length = 0;
-  network.set('n1', 'c', '0');
-  network.settle();
+  network.store('n1', 'c', '0');
   expect(network.sent.map(({ type }) => type)).toEqual(['replicate', 'replicate', 'replicated', 'replicated']);
 });
 

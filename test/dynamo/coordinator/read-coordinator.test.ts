@@ -6,8 +6,7 @@ const ALL = ['n1', 'n2', 'n3'];
 describe('A read', () => {
   it('waits for R replicas', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.set('n1', 'k', 'v');
-    network.settle();
+    network.store('n1', 'k', 'v');
     network.hold(ofType('batchedReadReply'));
     const outcomes = network.get('n1', 'k');
     network.settle();
@@ -18,8 +17,7 @@ describe('A read', () => {
 
   it('queries no more replicas than it needs', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.set('n1', 'k', 'v');
-    network.settle();
+    network.store('n1', 'k', 'v');
     network.sent.length = 0;
     network.get('n1', 'k');
     network.settle();
@@ -71,8 +69,7 @@ describe('A read', () => {
 
   it('queries the other replicas if the first is slow', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.set('n1', 'k', 'v');
-    network.settle();
+    network.store('n1', 'k', 'v');
     network.sent.length = 0;
     network.get('n1', 'k');
     const asked = network.sent.find(ofType('batchedRead'))!.to;
@@ -111,8 +108,7 @@ describe('A read', () => {
 
   it('is refused at once if fewer than R replicas are alive', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.kill('n2');
-    network.kill('n3');
+    network.kill('n2', 'n3');
     expect(network.get('n1', 'k')).toEqual([{ status: 'unavailable', reason: '1 of 2 replicas can answer' }]);
   });
 
@@ -138,8 +134,7 @@ describe('A read', () => {
   it('sends a value only to a coordinator that does not have it', () => {
     const network = new TestNetwork({ nodes: 3 });
     const value = 'x'.repeat(10_000);
-    network.set('n1', 'k', value);
-    network.settle();
+    network.store('n1', 'k', value);
     network.sent.length = 0;
     const outcomes = network.get('n1', 'k', 1, 3);
     network.settle();
@@ -253,8 +248,7 @@ describe('Read repair', () => {
 
   it('repairs a missing expiry, too', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.set('n1', 'k', 'v');
-    network.settle();
+    network.store('n1', 'k', 'v');
     network.lost = about('n3');
     network.write('n1', 'k', { kind: 'expire', atMs: 2_000_000_000_000, condition: 'always' });
     network.advance(200);
@@ -266,8 +260,7 @@ describe('Read repair', () => {
 
   it('sends nothing to replicas that hold the newest version', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.set('n1', 'k', 'v');
-    network.settle();
+    network.store('n1', 'k', 'v');
     network.sent.length = 0;
     network.get('n2', 'k', 1, 3);
     network.settle();
@@ -292,8 +285,7 @@ describe('A rebuilding replica', () => {
   it('returns UNAVAILABLE, not nil, while the others cannot be reached', () => {
     const network = new TestNetwork({ nodes: 3 });
     for (const db of [0, 1]) network.keyspace('n1', db).beginRebuild();
-    network.kill('n2');
-    network.kill('n3');
+    network.kill('n2', 'n3');
     for (const db of [0, 1]) expect(only(network.get('n1', 'k', db))).toMatchObject({ status: 'unavailable' });
   });
 

@@ -4,7 +4,6 @@ import type { NodeOptions } from '../../../src/node/options/node-options.ts';
 import { leaderlessOf } from '../../../src/sim/checkers/stored-keyspace.ts';
 import { asRelease080 } from '../../node/test-nodes.ts';
 import { CrdtNodes } from '../../records/crdt/crdt-nodes.ts';
-import { ownersOf } from '../../records/transactions/transaction-nodes.ts';
 import { EVENTUAL, QUORUM } from '../test-network.ts';
 
 const OPTIONS: Partial<NodeOptions> = {
@@ -14,7 +13,7 @@ const OPTIONS: Partial<NodeOptions> = {
 /** Keys of different slots whose first owner is this node. */
 function keysAt(nodes: CrdtNodes, name: string, count: number): readonly string[] {
   const keys = Array.from({ length: 20 * count + 20 }, (_, i) => `key:${i}`);
-  return keys.filter(key => ownersOf(nodes, 0, key)[0] === name).slice(0, count);
+  return keys.filter(key => nodes.ownersOf(key)[0] === name).slice(0, count);
 }
 
 const forwardsOf = (nodes: CrdtNodes, name: string): number => leaderlessOf(nodes.node(name))!.forwarder.pendingCount;

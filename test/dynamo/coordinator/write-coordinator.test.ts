@@ -8,8 +8,7 @@ const ALL = ['n1', 'n2', 'n3'];
 describe('A write', () => {
   it('is timestamped by its coordinator and sent to the other replicas', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.set('n2', 'k', 'v');
-    network.settle();
+    network.store('n2', 'k', 'v');
     const held = ALL.map(name => network.heldAt(name, 'k')!);
     expect(ALL.map(name => network.valueAt(name, 'k'))).toEqual(['v', 'v', 'v']);
     expect(new Set(held.map(record => record.dot.stamp)).size).toBe(1);
@@ -94,8 +93,7 @@ describe('A write', () => {
 
   it('is resent to a replica that was rebuilding when it stored it, and counts it when it is complete', SLOW, () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.kill('n2');
-    network.kill('n3');
+    network.kill('n2', 'n3');
     network.hold(({ type }) => type.startsWith('sync'));
     network.restartEmpty('n2');
     const outcomes = network.set('n1', 'k', 'v');
@@ -110,8 +108,7 @@ describe('A write', () => {
 
   it('is refused at once, without a trace, if fewer than W replicas are alive', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.kill('n2');
-    network.kill('n3');
+    network.kill('n2', 'n3');
     const outcomes = network.set('n1', 'k', 'v');
     expect(only(outcomes)).toEqual({ status: 'unavailable', reason: '1 of 2 replicas are alive' });
     expect(network.heldAt('n1', 'k')).toBeUndefined();
@@ -182,8 +179,7 @@ describe('The lowest undelivered timestamp', () => {
 
   it("of an undecided EXPIRE is the value's timestamp, which is sent along", () => {
     const network = withoutAnswers();
-    network.set('n2', 'k', 'v');
-    network.settle();
+    network.store('n2', 'k', 'v');
     network.write('n1', 'k', { kind: 'expire', atMs: Number.MAX_SAFE_INTEGER, condition: 'always' });
     network.settle();
     const { dot, expiry } = network.heldAt('n1', 'k')!;
@@ -301,8 +297,7 @@ describe('A replica that holds a greater timestamp', () => {
     const network = new TestNetwork({ nodes: 3 });
     network.node('n3').wallOffsetMs = 60_000;
     network.plant('n3', 'k', 'newer', 0);
-    network.set('n1', 'k', 'mine', 0);
-    network.settle();
+    network.store('n1', 'k', 'mine', 0);
     expect(network.valueAt('n1', 'k', 0)).toBe('newer');
   });
 });
@@ -366,8 +361,7 @@ describe('A conditional write', () => {
 
   it('returns UNAVAILABLE and writes nothing if it cannot read from R replicas', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.kill('n2');
-    network.kill('n3');
+    network.kill('n2', 'n3');
     const outcomes = network.write('n1', 'k', setTo('mine', { condition: 'absent' }));
     expect(only(outcomes)).toEqual({ status: 'unavailable', reason: '1 of 2 replicas can answer' });
     expect(network.heldAt('n1', 'k')).toBeUndefined();
@@ -377,8 +371,7 @@ describe('A conditional write', () => {
 describe('EXPIRE', () => {
   it('reaches every replica as a register of its own, for the value that it was set for', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.set('n1', 'k', 'v');
-    network.settle();
+    network.store('n1', 'k', 'v');
     const outcomes = network.write('n2', 'k', { kind: 'expire', atMs: 2_000_000_000_000, condition: 'always' });
     network.settle();
     expect(only(outcomes)).toMatchObject({ status: 'written', applied: true });
@@ -387,12 +380,10 @@ describe('EXPIRE', () => {
 
   it('never replaces a newer value with an old one', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.set('n1', 'k', 'old', 0);
-    network.settle();
+    network.store('n1', 'k', 'old', 0);
     network.lost = about('n1');
     network.advance(40);
-    network.set('n2', 'k', 'new', 0);
-    network.settle();
+    network.store('n2', 'k', 'new', 0);
     network.lost = () => false;
     network.advance(40);
     network.write('n1', 'k', { kind: 'expire', atMs: 2_000_000_000_000, condition: 'always' }, 0);
@@ -403,8 +394,7 @@ describe('EXPIRE', () => {
 
   it('is acknowledged by a replica that holds a newer value by now, as if it had happened right before that', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.set('n1', 'k', 'old');
-    network.settle();
+    network.store('n1', 'k', 'old');
     network.kill('n3');
     network.hold(ofType('replicate'));
     const outcomes = network.write('n1', 'k', { kind: 'expire', atMs: 2_000_000_000_000, condition: 'always' });
@@ -418,8 +408,7 @@ describe('EXPIRE', () => {
 
   it('sends no repairs after its read if all replicas were equal', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.set('n1', 'k', 'v');
-    network.settle();
+    network.store('n1', 'k', 'v');
     network.sent.length = 0;
     network.write('n1', 'k', { kind: 'expire', atMs: 2_000_000_000_000, condition: 'always' });
     network.settle();
@@ -440,8 +429,7 @@ describe('EXPIRE', () => {
 describe('DEL', () => {
   it('leaves a tombstone at every replica', () => {
     const network = new TestNetwork({ nodes: 3 });
-    network.set('n1', 'k', 'v');
-    network.settle();
+    network.store('n1', 'k', 'v');
     const outcomes = network.del('n2', 'k');
     network.settle();
     expect(only(outcomes)).toMatchObject({ status: 'written', applied: true });
@@ -474,9 +462,7 @@ describe('DEL', () => {
     network.advance(600);
     expect(only(outcomes)).toMatchObject({ status: 'written', applied: false });
     expect(network.valueAt('n1', 'k', db)).toBe(null);
-    network.node('n3').isUp = true;
-    network.heal('n3', 'n1');
-    network.heal('n3', 'n2');
+    network.bringBack('n3');
     network.advance(1000);
     expect(ALL.map(name => network.valueAt(name, 'k', db))).toEqual([null, null, null]);
   });

@@ -16,12 +16,6 @@ function withoutAntiEntropy(options: Partial<ConstructorParameters<typeof TestNe
   return network;
 }
 
-/** Reconnects a node that kept its data. */
-function bringBack(network: TestNetwork, name: string): void {
-  network.node(name).isUp = true;
-  for (const other of network.nodes.keys()) if (other !== name) network.heal(name, other);
-}
-
 /** n3 is back, and n1 has `count` hints for it, of values of `bytes` bytes each. */
 function backWithLarge(count: number, bytes: number): TestNetwork {
   const network = withoutAntiEntropy({ hints: { replayRate: 1_000_000, maxAgeMs: 1_000_000 } });
@@ -29,7 +23,7 @@ function backWithLarge(count: number, bytes: number): TestNetwork {
   const value = 'v'.repeat(bytes);
   for (let i = 0; i < count; i++) network.set('n1', `k${i}`, value, 0);
   network.settle();
-  bringBack(network, 'n3');
+  network.bringBack('n3');
   return network;
 }
 
@@ -42,17 +36,15 @@ describe('A hint', () => {
     'delivers to a replica that was down exactly the writes that it missed, in db $db',
     ({ db }) => {
       const network = withoutAntiEntropy();
-      network.set('n1', 'before', '0', db);
-      network.settle();
+      network.store('n1', 'before', '0', db);
       network.kill('n3');
       network.set('n1', 'a', '1', db);
-      network.set('n2', 'b', '2', db);
-      network.settle();
+      network.store('n2', 'b', '2', db);
       network.del('n1', 'before', db);
       network.settle();
       expect([hintsOf(network).size, hintsOf(network, 'n2').size]).toEqual([2, 1]);
       network.sent.length = 0;
-      bringBack(network, 'n3');
+      network.bringBack('n3');
       network.advance(100);
       expect(['before', 'a', 'b'].map(key => network.valueAt('n3', key, db))).toEqual([null, '1', '2']);
       expect(network.sent.filter(ofType('hint'))).toHaveLength(3);
@@ -68,7 +60,7 @@ describe('A hint', () => {
     for (let i = 1; i <= 100; i++) network.set('n1', 'k', `v${i}`, 0);
     network.settle();
     expect(hintsOf(network).size).toBe(1);
-    bringBack(network, 'n3');
+    network.bringBack('n3');
     network.advance(100);
     expect(network.valueAt('n3', 'k', 0)).toBe('v100');
     expect(network.sent.filter(ofType('hint'))).toHaveLength(1);
@@ -96,8 +88,7 @@ describe('A hint', () => {
   it('is recorded when the queue of a link is full', () => {
     const network = withoutAntiEntropy();
     network.isRefused = between('n1', 'n3', 'replicate');
-    network.set('n1', 'k', 'v', 0);
-    network.settle();
+    network.store('n1', 'k', 'v', 0);
     expect(network.valueAt('n3', 'k', 0)).toBeUndefined();
     network.advance(100);
     expect(network.valueAt('n3', 'k', 0)).toBe('v');
@@ -111,8 +102,7 @@ describe('A hint', () => {
       if (state === 'dead') peer.alive = false;
       else peer.suspect = true;
       network.lost = about('n3');
-      network.set('n1', 'k', 'v', 0);
-      network.settle();
+      network.store('n1', 'k', 'v', 0);
       expect(hintsOf(network).size).toBe(1);
     },
   );
@@ -120,9 +110,8 @@ describe('A hint', () => {
   it('is replayed again if it is not confirmed or its link breaks', () => {
     const network = withoutAntiEntropy();
     network.kill('n3');
-    network.set('n1', 'k', 'v', 0);
-    network.settle();
-    bringBack(network, 'n3');
+    network.store('n1', 'k', 'v', 0);
+    network.bringBack('n3');
     network.lost = ({ type }) => isSync(type) || type === 'hint';
     network.advance(900);
     expect(network.sent.filter(ofType('hint'))).toHaveLength(1);
@@ -140,7 +129,7 @@ describe('A hint', () => {
     const network = withoutAntiEntropy();
     network.kill('n3');
     for (const key of ['changed', 'removed']) network.set('n1', key, 'old', 0);
-    bringBack(network, 'n3');
+    network.bringBack('n3');
     network.lost = ({ type }) => isSync(type) || type === 'hint';
     network.advance(100);
     network.plant('n1', 'changed', 'new', 0);
@@ -157,7 +146,7 @@ describe('A hint', () => {
     network.kill('n3');
     const keys = Array.from({ length: 129 }, (_, i) => `k${i}`);
     for (const key of keys) network.set('n1', key, 'v', 0);
-    bringBack(network, 'n3');
+    network.bringBack('n3');
     network.lost = ({ type }) => isSync(type) || type === 'hinted';
     network.advance(11_000);
     expect(keys.filter(key => network.valueAt('n3', key, 0) !== 'v')).toEqual([]);
@@ -167,7 +156,7 @@ describe('A hint', () => {
     const network = withoutAntiEntropy();
     for (const name of ['n2', 'n3']) network.kill(name);
     network.set('n1', 'k', 'v', 0);
-    for (const name of ['n2', 'n3']) bringBack(network, name);
+    for (const name of ['n2', 'n3']) network.bringBack(name);
     network.hold(ofType('hint'));
     network.advance(100);
     network.cut('n1', 'n3');
@@ -193,8 +182,7 @@ describe('A hint', () => {
     network.set('n1', 'k', 'old', 0);
     network.nowMs += 5;
     network.cut('n2', 'n3');
-    network.set('n3', 'k', 'new', 0);
-    network.settle();
+    network.store('n3', 'k', 'new', 0);
     network.heal('n1', 'n3');
     network.advance(100);
     expect(network.valueAt('n3', 'k', 0)).toBe('new');
@@ -204,12 +192,11 @@ describe('A hint', () => {
   it('for a key whose record has been removed is discarded', () => {
     const network = withoutAntiEntropy();
     network.kill('n3');
-    network.set('n1', 'k', 'v', 0);
-    network.settle();
+    network.store('n1', 'k', 'v', 0);
     const { store } = network.keyspace('n1', 0);
     const key = Buffer.from('k');
     store.remove(slotOf(key), store.hashOf(key), key);
-    bringBack(network, 'n3');
+    network.bringBack('n3');
     network.advance(100);
     expect(network.sent.filter(ofType('hint'))).toEqual([]);
     expect(hintsOf(network).size).toBe(0);
@@ -218,8 +205,7 @@ describe('A hint', () => {
   it('is replayed to a replica that is rebuilding, too', () => {
     const network = withoutAntiEntropy();
     network.kill('n3');
-    network.set('n1', 'k', 'v');
-    network.settle();
+    network.store('n1', 'k', 'v');
     network.restartEmpty('n3');
     network.advance(100);
     expect(network.valueAt('n3', 'k')).toBe('v');
@@ -231,7 +217,7 @@ describe('A hint', () => {
     for (let i = 0; i < 300; i++) network.set('n1', `k${i}`, 'v', 0);
     // Unused allowance does not accumulate beyond the burst.
     network.advance(10_000);
-    bringBack(network, 'n3');
+    network.bringBack('n3');
     network.advance(1000);
     const sent = network.sent.filter(ofType('hint')).length;
     expect(sent).toBeGreaterThan(80);
@@ -243,7 +229,7 @@ describe('A hint', () => {
     quick.kill('n3');
     for (let i = 0; i < 300; i++) quick.set('n1', `k${i}`, 'v', 0);
     quick.settle();
-    bringBack(quick, 'n3');
+    quick.bringBack('n3');
     quick.hold(({ type }) => type === 'hint');
     quick.advance(500);
     expect(quick.sent.filter(ofType('hint'))).toHaveLength(128);
@@ -253,7 +239,7 @@ describe('A hint', () => {
     const network = withoutAntiEntropy({ hints: { replayRate: 2 } });
     network.kill('n3');
     for (let i = 0; i < 5; i++) network.set('n1', `k${i}`, 'v', 0);
-    bringBack(network, 'n3');
+    network.bringBack('n3');
     network.advance(1_000);
     expect(network.sent.filter(ofType('hint'))).toHaveLength(2);
     network.advance(2_000);
@@ -287,7 +273,7 @@ describe('A hint', () => {
     network.kill('n3');
     const keys = Array.from({ length: 10 }, (_, i) => `k${i}`);
     for (const key of keys) network.set('n1', key, 'v', 0);
-    bringBack(network, 'n3');
+    network.bringBack('n3');
     let tries = 0;
     network.isRefused = ({ type }) => type === 'hint' && ++tries > 0;
     network.advance(100);
@@ -301,7 +287,7 @@ describe('A hint', () => {
     const network = withoutAntiEntropy();
     for (const name of ['n2', 'n3']) network.kill(name);
     for (let i = 0; i < 100; i++) network.set('n1', `k${i}`, 'v', 0);
-    for (const name of ['n2', 'n3']) bringBack(network, name);
+    for (const name of ['n2', 'n3']) network.bringBack(name);
     network.advance(60);
     const [second, third] = ['n2', 'n3'].map(name => network.sent.filter(between('n1', name, 'hint')).length);
     expect(second).toBeGreaterThan(20);
@@ -323,7 +309,7 @@ describe('A hint that cannot be kept', () => {
     expect(network.logged.filter(({ event }) => event.startsWith('hints were dropped'))).toMatchObject([
       { node: 'n1', fields: { node: 'n3', reason: 'hint-max-bytes is reached' } },
     ]);
-    bringBack(network, 'n3');
+    network.bringBack('n3');
     network.advance(20_000);
     expect(keys.filter(key => network.valueAt('n3', key, 0) !== 'v')).toEqual([]);
     expect(hintsOf(network).size).toBe(0);
@@ -339,7 +325,7 @@ describe('A hint that cannot be kept', () => {
     expect(network.node('n1').counters.hintsExpired).toBe(1);
     expect(hintsOf(network).size).toBe(1);
     expect(network.logged.map(({ fields }) => fields)).toEqual([{ node: 'n3', reason: 'hint-max-age is reached' }]);
-    bringBack(network, 'n3');
+    network.bringBack('n3');
     network.advance(1_000);
     expect(['a', 'b'].map(key => network.valueAt('n3', key, 0))).toEqual(['1', '2']);
   });
@@ -350,7 +336,7 @@ describe('A hint that cannot be kept', () => {
     network.set('n1', 'old', '1', 0);
     network.advance(5_000);
     network.lost = ({ type }) => isSync(type) || type === 'hint';
-    bringBack(network, 'n3');
+    network.bringBack('n3');
     network.advance(100);
     const keyspace = network.keyspace('n1', 0);
     hintsOf(network).store(network.node('n1').cluster.peerOf('n3')!, keyspace, 1, 1);
@@ -369,7 +355,7 @@ describe('A hint that cannot be kept', () => {
     }
     expect([network.node('n1').counters.hintsExpired, network.logged.length]).toEqual([2, 1]);
     network.sent.length = 0;
-    bringBack(network, 'n3');
+    network.bringBack('n3');
     network.advance(1_000);
     expect(['a', 'b'].map(key => network.valueAt('n3', key, 0))).toEqual(['v', 'v']);
     // One in each of the two keyspaces.
@@ -380,7 +366,7 @@ describe('A hint that cannot be kept', () => {
     const network = withoutAntiEntropy();
     network.kill('n3');
     network.set('n1', 'k', 'v', 0);
-    bringBack(network, 'n3');
+    network.bringBack('n3');
     network.lost = ({ type }) => isSync(type) || type === 'hinted';
     network.advance(100);
     const answer = network.sent.find(between('n3', 'n1', 'hinted'))!;
@@ -394,8 +380,7 @@ describe('A hint that cannot be kept', () => {
   it('triggers an anti-entropy round as soon as its peer is reachable, even if the link never broke', () => {
     const network = new TestNetwork({ nodes: 3, hints: { maxBytes: 100 }, antiEntropy: NEVER_SYNC });
     network.isRefused = between('n1', 'n3', 'replicate');
-    network.set('n1', 'k', 'v', 0);
-    network.settle();
+    network.store('n1', 'k', 'v', 0);
     expect(network.node('n1').counters).toMatchObject({ hintsNoted: 0, hintsOverflowed: 1 });
     network.isRefused = () => false;
     network.advance(200);
@@ -450,7 +435,7 @@ describe('The journal of hints', () => {
     for (const key of ['a', 'b']) for (const db of [0, 1]) network.set('n1', key, 'old', db);
     network.settle();
     expect(journal.of('n3')).toEqual(new Set([a, b]));
-    bringBack(network, 'n3');
+    network.bringBack('n3');
     network.advance(100);
     // n3 has received both records but not flushed them when one is written again and cannot be sent.
     network.isRefused = between('n1', 'n3', 'replicate');

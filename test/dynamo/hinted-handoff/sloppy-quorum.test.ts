@@ -5,7 +5,7 @@ import { FallbackReplica } from '../../../src/dynamo/hinted-handoff/fallback-rep
 import { SloppyQuorum } from '../../../src/dynamo/hinted-handoff/sloppy-quorum.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { SLOW } from '../../support/long.ts';
-import { ofType, only, QUORUM, read, SLOPPY, setTo, TestNetwork, WRITTEN } from '../test-network.ts';
+import { ofType, only, QUORUM, read, SLOPPY, setTo, TestNetwork, valueIn, WRITTEN } from '../test-network.ts';
 
 const KEY = 'k';
 const DB = SLOPPY.db;
@@ -28,20 +28,8 @@ function fiveNodes(options: Partial<ConstructorParameters<typeof TestNetwork>[0]
   return { network, replicas, fallbacks };
 }
 
-function bringBack(network: TestNetwork, ...names: string[]): void {
-  for (const name of names) network.node(name).isUp = true;
-  for (const name of names) {
-    for (const other of network.nodes.values()) if (other.name !== name && other.isUp) network.heal(name, other.name);
-  }
-}
-
 function keptAt(network: TestNetwork, name: string, key = KEY): string | null | undefined {
-  const { fallbackStore } = network.keyspace(name, DB);
-  const bytes = Buffer.from(key);
-  const ref = fallbackStore.find(slotOf(bytes), fallbackStore.hashOf(bytes), bytes);
-  if (ref === 0) return undefined;
-  const value = fallbackStore.records.valueOf(ref);
-  return value === undefined ? null : Buffer.from(value).toString();
+  return valueIn(network.keyspace(name, DB).fallbackStore, key);
 }
 
 describe('The fallback replicas of a slot', () => {
@@ -63,8 +51,7 @@ describe('A write in a sloppy keyspace', () => {
 
   it('with two of three replicas down is acknowledged by a fallback replica, which hands it off when they are back', () => {
     const { network, replicas, fallbacks } = fiveNodes();
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
+    network.kill(replicas[1], replicas[2]);
     const outcomes = network.set(replicas[0], KEY, 'v', DB);
     network.settle();
     expect(only(outcomes)).toEqual(WRITTEN);
@@ -73,7 +60,7 @@ describe('A write in a sloppy keyspace', () => {
     expect(network.heldAt(fallbacks[0], KEY, DB)).toBeUndefined();
     // The coordinator loses its memory, so only the fallback replica has the write.
     network.kill(replicas[0]);
-    bringBack(network, replicas[1], replicas[2]);
+    network.bringBack(replicas[1], replicas[2]);
     network.advance(100);
     expect(replicas.slice(1).map(name => network.valueAt(name, KEY, DB))).toEqual(['v', 'v']);
     expect(keptAt(network, fallbacks[0])).toBeUndefined();
@@ -83,8 +70,7 @@ describe('A write in a sloppy keyspace', () => {
 
   it('in a strict keyspace with two of three replicas down is refused', () => {
     const { network, replicas } = fiveNodes();
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
+    network.kill(replicas[1], replicas[2]);
     expect(only(network.set(replicas[0], KEY, 'v', QUORUM.db))).toEqual({
       status: 'unavailable',
       reason: '1 of 2 replicas are alive',
@@ -104,8 +90,7 @@ describe('A write in a sloppy keyspace', () => {
 
   it('tries the next fallback replica when the first does not respond', () => {
     const { network, replicas, fallbacks } = fiveNodes();
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
+    network.kill(replicas[1], replicas[2]);
     network.node(fallbacks[0]).isUp = false;
     const outcomes = network.set(replicas[0], KEY, 'v', DB);
     network.advance(220);
@@ -130,8 +115,7 @@ describe('A write in a sloppy keyspace', () => {
 
   it('counts each fallback replica once', () => {
     const { network, replicas } = fiveNodes();
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
+    network.kill(replicas[1], replicas[2]);
     network.lost = ({ type, to }) => type === 'fallback' && to === fiveNodes().fallbacks[1];
     const outcomes = network.set(replicas[0], KEY, 'v', DB, 3);
     network.settle({ copies: 3 });
@@ -143,7 +127,7 @@ describe('A write in a sloppy keyspace', () => {
     for (const name of replicas) network.kill(name);
     network.node(fallbacks[0]).wallOffsetMs = 60_000;
     expect(only(network.set(fallbacks[0], KEY, 'ahead', DB, 1))).toEqual(WRITTEN);
-    bringBack(network, replicas[0]);
+    network.bringBack(replicas[0]);
     for (const other of [replicas[0]]) network.cut(fallbacks[0], other);
     network.heal(replicas[0], fallbacks[0]);
     network.hold(({ type }) => type === 'hint');
@@ -152,7 +136,7 @@ describe('A write in a sloppy keyspace', () => {
     expect(only(outcomes)).toEqual(WRITTEN);
     expect(network.node(replicas[0]).counters.restamps).toBe(1);
     network.release();
-    bringBack(network, replicas[1], replicas[2]);
+    network.bringBack(replicas[1], replicas[2]);
     network.advance(200);
     expect(replicas.map(name => network.valueAt(name, KEY, DB))).toEqual(['later', 'later', 'later']);
   });
@@ -171,7 +155,7 @@ describe('When no replica can be reached', () => {
     const bytes = Buffer.from(KEY);
     const { dot } = fallbackStore.records.read(fallbackStore.find(slotOf(bytes), fallbackStore.hashOf(bytes), bytes));
     expect(actors.nameOf(dot.actor)).toMatch(new RegExp(`^${fallbacks[0]}\\.`));
-    bringBack(network, ...replicas);
+    network.bringBack(...replicas);
     network.advance(200);
     expect(replicas.map(name => network.valueAt(name, KEY, DB))).toEqual(['v', 'v', 'v']);
     expect(fallbacks.map(name => keptAt(network, name))).toEqual([undefined, undefined]);
@@ -189,7 +173,7 @@ describe('When no replica can be reached', () => {
     const outcomes = network.del(fallbacks[0], KEY, DB);
     network.settle();
     expect(only(outcomes)).toMatchObject({ status: 'written', applied: false });
-    bringBack(network, ...replicas);
+    network.bringBack(...replicas);
     network.advance(200);
     expect(replicas.map(name => network.valueAt(name, KEY, DB))).toEqual([null, null, null]);
   });
@@ -223,7 +207,7 @@ describe('When no replica can be reached', () => {
     network.set(fallbacks[1], KEY, 'v', QUORUM.db);
     const forward = network.sent.find(ofType('forward'))!;
     expect(forward.to).toBe(replicas[0]);
-    bringBack(network, fallbacks[0]);
+    network.bringBack(fallbacks[0]);
     network.deliverAgain({ ...forward, to: fallbacks[0] });
     expect(network.node(fallbacks[0]).counters.misdirected).toBe(1);
   });
@@ -232,14 +216,12 @@ describe('When no replica can be reached', () => {
 describe('DEL in a sloppy keyspace', () => {
   it('deletes even if too few replicas can be reached', () => {
     const { network, replicas } = fiveNodes();
-    network.set(replicas[0], KEY, 'v', DB, 3);
-    network.settle();
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
+    network.store(replicas[0], KEY, 'v', DB, 3);
+    network.kill(replicas[1], replicas[2]);
     const outcomes = network.del(replicas[0], KEY, DB);
     network.settle();
     expect(only(outcomes)).toMatchObject({ status: 'written', applied: true });
-    bringBack(network, replicas[1], replicas[2]);
+    network.bringBack(replicas[1], replicas[2]);
     network.advance(200);
     expect(replicas.map(name => network.valueAt(name, KEY, DB))).toEqual([null, null, null]);
   });
@@ -248,16 +230,14 @@ describe('DEL in a sloppy keyspace', () => {
 describe('GETDEL in a sloppy keyspace', () => {
   it('deletes nothing if it cannot return the value', () => {
     const { network, replicas, fallbacks } = fiveNodes();
-    network.set(replicas[0], KEY, 'v', DB, 3);
-    network.settle();
-    network.kill(replicas[0]);
-    network.kill(replicas[1]);
+    network.store(replicas[0], KEY, 'v', DB, 3);
+    network.kill(replicas[0], replicas[1]);
     const few = network.write(replicas[2], KEY, GETDEL, DB);
     network.kill(replicas[2]);
     const none = network.write(fallbacks[0], KEY, GETDEL, DB);
     network.advance(1_000);
     expect([only(few), only(none)]).toMatchObject([{ status: 'unavailable' }, { status: 'unavailable' }]);
-    bringBack(network, ...replicas);
+    network.bringBack(...replicas);
     const outcomes = network.write(fallbacks[0], KEY, GETDEL, DB);
     network.settle();
     expect(only(outcomes)).toEqual({ status: 'written', applied: true, before: 'v' });
@@ -274,7 +254,7 @@ describe('A DEL in a sloppy keyspace of a key that no replica has', () => {
     const fallbackStore = network.set(fallback, KEY, 'v', DB, 1);
     network.settle();
     expect(only(fallbackStore)).toEqual(WRITTEN);
-    bringBack(network, ...replicas);
+    network.bringBack(...replicas);
     network.advance(5);
     const outcomes = network.del(replicas[0], KEY, DB);
     network.settle();
@@ -288,13 +268,11 @@ describe('A DEL in a sloppy keyspace of a key that no replica has', () => {
 describe('A fallback replica', () => {
   it('has handoff work left while it keeps a record for others', () => {
     const { network, replicas, fallbacks } = fiveNodes();
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
-    network.set(replicas[0], KEY, 'v', DB);
-    network.settle();
+    network.kill(replicas[1], replicas[2]);
+    network.store(replicas[0], KEY, 'v', DB);
     const leftovers = () => network.node(fallbacks[0]).cluster.progress().leftovers;
     expect(leftovers()).toBe(1);
-    bringBack(network, replicas[1], replicas[2]);
+    network.bringBack(replicas[1], replicas[2]);
     network.advance(1_000);
     expect(leftovers()).toBe(0);
   });
@@ -308,10 +286,8 @@ describe('A fallback replica', () => {
     (_, write) => {
       const keyspaces = [QUORUM, { ...SLOPPY, write }];
       const { network, replicas, fallbacks } = fiveNodes({ keyspaces, hints: { maxAgeMs: 10_000 } });
-      network.kill(replicas[1]);
-      network.kill(replicas[2]);
-      network.set(replicas[0], KEY, 'v', DB, 'quorum');
-      network.settle();
+      network.kill(replicas[1], replicas[2]);
+      network.store(replicas[0], KEY, 'v', DB, 'quorum');
       const leave = withoutMember(network.topology, fallbacks[0], false);
       const steps = [leave, advanced(leave), advanced(advanced(leave))];
       for (const topology of steps) network.adopt(topology, [replicas[0], ...fallbacks]);
@@ -321,7 +297,7 @@ describe('A fallback replica', () => {
       network.advance(25_000);
       expect([leftovers(), keptAt(network, fallbacks[0])]).toEqual([1, 'v']);
       for (const topology of steps) network.adopt(topology, [replicas[2]]);
-      bringBack(network, replicas[2]);
+      network.bringBack(replicas[2]);
       network.advance(1_000);
       expect([leftovers(), network.valueAt(replicas[2], KEY, DB)]).toEqual([0, 'v']);
     },
@@ -329,8 +305,7 @@ describe('A fallback replica', () => {
 
   it('without free memory does not respond, and drops nothing that it has acknowledged', () => {
     const { network, replicas, fallbacks } = fiveNodes({ hints: { maxBytes: 1 << 20 } });
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
+    network.kill(replicas[1], replicas[2]);
     const large = 'x'.repeat(600_000);
     const first = network.set(replicas[0], KEY, large, DB);
     const second = network.set(replicas[0], `{${KEY}}2`, large, DB);
@@ -352,29 +327,25 @@ describe('A fallback replica', () => {
 
   it('that crashes loses only what it alone had', () => {
     const { network, replicas, fallbacks } = fiveNodes();
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
-    network.set(replicas[0], KEY, 'v', DB);
-    network.settle();
+    network.kill(replicas[1], replicas[2]);
+    network.store(replicas[0], KEY, 'v', DB);
     network.kill(fallbacks[0]);
-    bringBack(network, replicas[1], replicas[2]);
+    network.bringBack(replicas[1], replicas[2]);
     network.advance(200);
     expect(replicas.map(name => network.valueAt(name, KEY, DB))).toEqual(['v', 'v', 'v']);
   });
 
   it('keeps a record beyond hint-max-age while fewer than W replicas have it, and then hands it to the others, too', () => {
     const { network, replicas, fallbacks } = fiveNodes({ hints: { maxAgeMs: 10_000 } });
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
-    network.set(replicas[0], KEY, 'v', DB);
-    network.settle();
+    network.kill(replicas[1], replicas[2]);
+    network.store(replicas[0], KEY, 'v', DB);
     network.advance(25_000);
     expect(keptAt(network, fallbacks[0])).toBe('v');
-    bringBack(network, replicas[1]);
+    network.bringBack(replicas[1]);
     network.advance(1_000);
     expect(network.valueAt(replicas[1], KEY, DB)).toBe('v');
     expect(network.node(fallbacks[0]).engine.hints.size).toBe(1);
-    bringBack(network, replicas[2]);
+    network.bringBack(replicas[2]);
     network.advance(1_000);
     expect(network.valueAt(replicas[2], KEY, DB)).toBe('v');
     expect(keptAt(network, fallbacks[0])).toBeUndefined();
@@ -389,7 +360,7 @@ describe('A fallback replica', () => {
     network.settle();
     expect(only(outcomes)).toEqual(WRITTEN);
     network.advance(12_000);
-    bringBack(network, ...replicas);
+    network.bringBack(...replicas);
     network.advance(1_000);
     const found = network.get(replicas[0], KEY, DB);
     network.settle();
@@ -399,9 +370,8 @@ describe('A fallback replica', () => {
   it('drops a record at hint-max-age once only one replica lacks it', () => {
     const { network, replicas, fallbacks } = fiveNodes({ hints: { maxAgeMs: 10_000 } });
     for (const name of replicas) network.kill(name);
-    network.set(fallbacks[0], KEY, 'v', DB);
-    network.settle();
-    bringBack(network, replicas[0], replicas[1]);
+    network.store(fallbacks[0], KEY, 'v', DB);
+    network.bringBack(replicas[0], replicas[1]);
     network.advance(5_000);
     const isKept = () => fallbacks.map(name => network.keyspace(name, DB).fallbackBytes > 0);
     expect(isKept()).toEqual([true, true]);
@@ -415,7 +385,7 @@ describe('A fallback replica', () => {
     for (const name of [...replicas, next]) network.kill(name);
     expect(only(network.set(last, KEY, 'v', DB, 1))).toEqual(WRITTEN);
     network.adopt(withoutMember(network.topology, replicas[2], false), [replicas[2], next, last]);
-    bringBack(network, replicas[2], next);
+    network.bringBack(replicas[2], next);
     network.advance(15_000);
     expect([replicas[2], next].map(name => network.valueAt(name, KEY, DB))).toEqual(['v', 'v']);
     expect(keptAt(network, last)).toBe('v');
@@ -423,11 +393,9 @@ describe('A fallback replica', () => {
 
   it('refuses requests of another epoch, for an unknown keyspace, and for a slot that it is a replica of', () => {
     const { network, replicas, fallbacks } = fiveNodes();
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
+    network.kill(replicas[1], replicas[2]);
     network.hold(ofType('fallback'));
-    network.set(replicas[0], KEY, 'v', DB);
-    network.settle();
+    network.store(replicas[0], KEY, 'v', DB);
     const request = network.sent.find(ofType('fallback'))!;
     network.deliverAgain({ ...request, to: replicas[0], from: fallbacks[0] });
     for (const [at, byte] of [
@@ -445,8 +413,7 @@ describe('A fallback replica', () => {
   it('refuses requests for a keyspace that is strict here, even if the coordinator considers it sloppy', () => {
     const { network, replicas, fallbacks } = fiveNodes();
     const asker = vi.spyOn(SloppyQuorum.prototype, 'mayUseFallbacks').mockReturnValue(true);
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
+    network.kill(replicas[1], replicas[2]);
     const outcomes = network.set(replicas[0], KEY, 'v', QUORUM.db);
     network.settle();
     asker.mockRestore();
@@ -497,7 +464,7 @@ describe('A fallback replica', () => {
     expect(network.replicasOf(KEY, DB).toSorted()).toEqual(owners.toSorted());
     network.advance(100);
     expect(keptAt(network, last)).toBe('v');
-    bringBack(network, ...owners);
+    network.bringBack(...owners);
     network.advance(100);
     expect(owners.map(name => network.valueAt(name, KEY, DB))).toEqual(['v', 'v', 'v']);
     expect(network.keyspace(last, DB).fallbackStore.memory.reservedBytes).toBe(0);
@@ -505,12 +472,10 @@ describe('A fallback replica', () => {
 
   it('keeps a record until every owner has it, though the ring changes during a handoff', () => {
     const { network, replicas, fallbacks } = fiveNodes();
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
-    network.set(replicas[0], KEY, 'v', DB);
-    network.settle();
+    network.kill(replicas[1], replicas[2]);
+    network.store(replicas[0], KEY, 'v', DB);
     network.hold(ofType('hinted'));
-    bringBack(network, replicas[1]);
+    network.bringBack(replicas[1]);
     network.advance(100);
     const merge = withoutMember(network.topology, fallbacks[1], true);
     network.adopt(merge, [replicas[0], replicas[1], fallbacks[0]]);
@@ -523,24 +488,21 @@ describe('A fallback replica', () => {
 
   it('reports the lowest timestamp that it keeps', () => {
     const { network, replicas, fallbacks } = fiveNodes();
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
+    network.kill(replicas[1], replicas[2]);
     const least = () => network.node(fallbacks[0]).engine.coordinator.minUndeliveredStamp();
     network.set(replicas[0], KEY, 'v', DB);
     const { dot } = network.heldAt(replicas[0], KEY, DB)!;
     network.settle();
-    network.set(replicas[0], `{${KEY}}2`, 'v', DB);
-    network.settle();
+    network.store(replicas[0], `{${KEY}}2`, 'v', DB);
     expect(least()).toBe(dot.stamp);
-    bringBack(network, replicas[1], replicas[2]);
+    network.bringBack(replicas[1], replicas[2]);
     network.advance(200);
     expect(least()).toBe(Number.POSITIVE_INFINITY);
   });
 
   it('whose disk refuses writes does not respond, and the next one is tried', () => {
     const { network, replicas, fallbacks } = fiveNodes({ keyspaces: [QUORUM, { ...SLOPPY, durability: 'batched' }] });
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
+    network.kill(replicas[1], replicas[2]);
     network.node(fallbacks[0]).disk.refusal = 'MISCONF full';
     const outcomes = network.set(replicas[0], KEY, 'v', DB);
     network.settle();
@@ -555,8 +517,7 @@ describe('A fallback replica', () => {
     'that has confirmed a timestamp refuses older requests, and the write is restamped (%i below)',
     below => {
       const { network, replicas, fallbacks } = fiveNodes();
-      network.kill(replicas[1]);
-      network.kill(replicas[2]);
+      network.kill(replicas[1], replicas[2]);
       network.hold(ofType('fallback'));
       const outcomes = network.set(replicas[0], KEY, 'v', DB);
       const { dot } = network.heldAt(replicas[0], KEY, DB)!;
@@ -581,10 +542,8 @@ describe('A fallback replica', () => {
 
   it('that has confirmed a timestamp does not acknowledge an EXPIRE of an older value', () => {
     const { network, replicas, fallbacks } = fiveNodes();
-    network.set(replicas[0], KEY, 'v', DB, 3);
-    network.settle();
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
+    network.store(replicas[0], KEY, 'v', DB, 3);
+    network.kill(replicas[1], replicas[2]);
     const { dot } = network.heldAt(replicas[0], KEY, DB)!;
     for (const name of fallbacks) network.node(name).engine.fallback.confirm(dot.stamp + 1);
     const keyspace = network.keyspace(replicas[0], DB);
@@ -605,8 +564,7 @@ describe('A planted bug: fallback replicas that count towards a strict W', () =>
       vi.spyOn(prototype, 'mayUseFallbacks').mockReturnValue(true),
     );
     const { network, replicas } = fiveNodes();
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
+    network.kill(replicas[1], replicas[2]);
     const outcomes = network.set(replicas[0], KEY, 'v', QUORUM.db);
     network.settle();
     for (const bug of planted) bug.mockRestore();

@@ -43,8 +43,7 @@ describe('A request of a later epoch', () => {
     const { network, merge, key, stays, behind, ahead, catchUp } = oneBehind();
     catchUp();
     network.advance(5_000);
-    network.set(stays[0], key, 'v');
-    network.settle();
+    network.store(stays[0], key, 'v');
     network.adopt(advanced(merge), ahead);
     network.lost = between(stays[0], stays[1]);
     network.node(stays[0]).cluster.peerOf(stays[1])!.suspect = true;
@@ -59,8 +58,7 @@ describe('A request of a later epoch', () => {
 
   it('is processed before any message that arrives at that epoch, so that barriers can rely on it', () => {
     const { network, merge, key, stays, behind } = oneBehind();
-    network.set(stays[0], key, 'v');
-    network.settle();
+    network.store(stays[0], key, 'v');
     network.node(behind).cluster.adopt(merge);
     expect(network.valueAt(behind, key)).toBe('v');
   });
@@ -76,8 +74,7 @@ describe('A request of a later epoch', () => {
       reader.open(network.sent.findLast(({ type }) => type === 'barrierReply')!.bytes, 1);
       return barriers.decode(BarrierReply, reader).lowWatermark;
     };
-    network.set(stays[0], key, 'v');
-    network.settle();
+    network.store(stays[0], key, 'v');
     const { stamp } = network.heldAt(stays[0], key)!.dot;
     expect(watermarkOf(stamp)).toBe(stamp);
     network.node(behind).cluster.linkDown(stays[0]);
@@ -91,8 +88,7 @@ describe('A request of a later epoch', () => {
 
   it('is dropped when the link to its sender breaks', () => {
     const { network, merge, key, stays, behind } = oneBehind();
-    network.set(stays[0], key, 'v');
-    network.settle();
+    network.store(stays[0], key, 'v');
     network.node(behind).cluster.linkDown(stays[0]);
     network.node(behind).cluster.adopt(merge);
     expect(network.valueAt(behind, key)).toBeUndefined();

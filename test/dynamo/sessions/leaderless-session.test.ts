@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest';
 import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
 import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
-import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
 import { type SimulatedClient, SimulatedCluster } from '../../../src/sim/index.ts';
 import { bytesOf } from '../../../src/storage/operations/detached-value.ts';
 import type { Outcome } from '../../../src/storage/operations/outcome.ts';
@@ -31,8 +30,7 @@ function withNewerOn1(): SimulatedCluster {
 /** Three nodes, named in the order in which they own the key `k`. */
 function ownersOfK() {
   const nodes = new CrdtNodes();
-  const owners = storedKeyspace(nodes.node('n1'), 0)!.placement.replicasOf(slotOf(Buffer.from('k')));
-  const [first, second, third] = owners.map(({ name }) => name) as [string, string, string];
+  const [first, second, third] = nodes.ownersOf('k') as [string, string, string];
   nodes.advance(3_000);
   return { nodes, first, second, third };
 }

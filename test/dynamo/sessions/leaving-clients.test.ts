@@ -1,7 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
-import { slotOf } from '../../../src/protocol/redis/slots.ts';
-import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
 import { CrdtNodes, plain } from '../../records/crdt/crdt-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL } from '../test-network.ts';
@@ -24,8 +22,7 @@ const WAITS = [
 /** A session on the first owner of `k` has the token of a write that this node has missed. */
 function leaveWhileWaiting(lines: readonly string[], awaited: number) {
   const nodes = new CrdtNodes(3, { keyspaces: [{ ...EVENTUAL, coordinator: 'any' }] });
-  const owners = storedKeyspace(nodes.node('n1'), 0)!.placement.replicasOf(slotOf(Buffer.from('k')));
-  const [first, second] = owners.map(({ name }) => name) as [string, string];
+  const [first, second] = nodes.ownersOf('k') as [string, string];
   const token = whileLosing(
     nodes,
     ({ to }) => to === first,

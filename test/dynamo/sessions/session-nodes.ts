@@ -21,9 +21,7 @@ export function whileLosing<T>(nodes: CrdtNodes, lost: (envelope: Envelope) => b
 export function restart(nodes: CrdtNodes, name: string, downMs = 0): void {
   nodes.crash(name);
   nodes.advance(downMs);
-  nodes.start(name);
-  nodes.advance(100);
-  nodes.connect(name);
+  nodes.bringBack(name);
   nodes.advance(3_000);
 }
 

@@ -5,8 +5,6 @@ import { SlotVectors } from '../../../src/dynamo/sessions/slot-vectors.ts';
 import { SyncMarks } from '../../../src/dynamo/sessions/sync-marks.ts';
 import { VectorQueries } from '../../../src/dynamo/sessions/vector-queries.ts';
 import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
-import { slotOf } from '../../../src/protocol/redis/slots.ts';
-import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
 import { asRelease080, type Envelope } from '../../node/test-nodes.ts';
 import { CrdtNodes, plain } from '../../records/crdt/crdt-nodes.ts';
 import { SLOW } from '../../support/long.ts';
@@ -70,9 +68,7 @@ function readsAfterRollingRestart(keys: readonly string[]): readonly string[] {
   const nodes = CrdtNodes.onDisks();
   nodes.crash('n3');
   const token = tokenOf(nodes.client('n1', ...keys.map(key => `SET ${key} new`)));
-  nodes.start('n3');
-  nodes.advance(100);
-  nodes.connect('n3');
+  nodes.bringBack('n3');
   nodes.advance(30_000);
   for (const name of ['n1', 'n2', 'n3']) restart(nodes, name);
   nodes.advance(30_000);
@@ -117,20 +113,15 @@ function readAfterUnstoredWrite(): string {
   return plain(resume(nodes, 'n3', token).call(`GET ${key}`));
 }
 
-function ownersOf(nodes: CrdtNodes, key: string): readonly string[] {
-  const { placement } = storedKeyspace(nodes.node('n1'), 0)!;
-  return placement.replicasOf(slotOf(Buffer.from(key))).map(({ name }) => name);
-}
-
 function keyOwnedBy(nodes: CrdtNodes, matches: (owners: readonly string[]) => boolean): string {
-  return keysUpTo(100).find(key => matches(ownersOf(nodes, key)))!;
+  return keysUpTo(100).find(key => matches(nodes.ownersOf(key)))!;
 }
 
 describe('a session', () => {
   it('remembers the first read that a new process forwards', () => {
     const nodes = new CrdtNodes(4);
     const key = keyOwnedBy(nodes, owners => !owners.includes('n4'));
-    const first = ownersOf(nodes, key)[0]!;
+    const first = nodes.ownersOf(key)[0]!;
     const writer = nodes.client(first, `SET ${key} old`);
     nodes.lost = ({ from, to }) => from === first && to !== 'n4';
     writer.call(`SET ${key} new`);

@@ -21,8 +21,7 @@ function changedWithout(network: TestNetwork, merge: Topology) {
   network.adopt(advanced(merge), others);
   network.adopt(done, others);
   const comeBack = (): void => {
-    network.node(leaves).isUp = true;
-    for (const name of others) network.heal(leaves, name);
+    network.bringBack(leaves);
     network.adopt(done, [leaves]);
     network.advance(5_000);
   };

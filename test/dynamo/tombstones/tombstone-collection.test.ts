@@ -20,8 +20,7 @@ const NO_SYNC = { antiEntropy: { intervalMs: 3_600_000 } };
 /** Three replicas that hold the tombstone of `k`. */
 function deleted(options: Partial<NetworkOptions> = NO_SYNC): TestNetwork {
   const network = new TestNetwork({ nodes: 3, ...options });
-  network.set('n1', 'k', 'old');
-  network.settle();
+  network.store('n1', 'k', 'old');
   network.del('n1', 'k');
   network.settle();
   expect(held(network)).toEqual([null, null, null]);
@@ -77,8 +76,7 @@ describe('A tombstone', () => {
     expect(held(network)).toEqual([undefined, undefined, undefined]);
     const [one, next] = neighbours(network);
     for (const key of [one, next]) {
-      network.set('n1', key, 'old');
-      network.settle();
+      network.store('n1', key, 'old');
       network.del('n1', key);
     }
     network.settle();
@@ -116,8 +114,7 @@ describe('A tombstone', () => {
     const network = new TestNetwork({ nodes: 4, ...NO_SYNC });
     const [outsider] = network.othersThan('k');
     const replicas = network.replicasOf('k');
-    network.set(replicas[0]!, 'k', 'old');
-    network.settle();
+    network.store(replicas[0]!, 'k', 'old');
     network.del(replicas[0]!, 'k');
     network.settle();
     network.kill(outsider!);
@@ -143,8 +140,7 @@ describe('A tombstone', () => {
     const network = new TestNetwork({ nodes: 3, ...NO_SYNC });
     const [first, second, third] = network.replicasOf('k');
     network.hold(message => message.type === 'replicate' && message.from === second && message.to === third);
-    network.set(second!, 'k', 'old');
-    network.settle();
+    network.store(second!, 'k', 'old');
     network.del(first!, 'k');
     network.settle();
     expect(held(network)).toEqual([null, null, null]);
@@ -160,8 +156,7 @@ describe('A tombstone', () => {
     const [first, second, third] = network.replicasOf('k');
     // Every response to the older write is lost, so its coordinator keeps sending it.
     network.lost = message => message.type === 'replicated' && message.to === third;
-    network.set(third!, 'k', 'old');
-    network.settle();
+    network.store(third!, 'k', 'old');
     network.del(first!, 'k');
     network.settle();
     network.advance(2 * ROUND_MS);
@@ -171,10 +166,8 @@ describe('A tombstone', () => {
 
   it('is collected while an expiry of another key with an older value is undecided', () => {
     const network = new TestNetwork({ nodes: 3, limits: { requestTimeoutMs: 60_000 }, ...NO_SYNC });
-    network.set('n1', 'old', 'v');
-    network.settle();
-    network.set('n1', 'k', 'old');
-    network.settle();
+    network.store('n1', 'old', 'v');
+    network.store('n1', 'k', 'old');
     network.del('n1', 'k');
     network.settle();
     const outcomes = undecidedExpire(network, 'n1', 'old');
@@ -186,8 +179,7 @@ describe('A tombstone', () => {
   it('is not collected while an expiry of the value before it is undecided and may be sent again', () => {
     const network = new TestNetwork({ nodes: 3, limits: { requestTimeoutMs: 60_000 }, ...NO_SYNC });
     const [first, , third] = network.replicasOf('k');
-    network.set(first!, 'k', 'old');
-    network.settle();
+    network.store(first!, 'k', 'old');
     const outcomes = undecidedExpire(network, third!, 'k');
     network.del(first!, 'k');
     network.advance(3 * ROUND_MS);
@@ -200,8 +192,7 @@ describe('A tombstone', () => {
     const [first] = network.replicasOf('k');
     network.hold(message => message.type === 'collect' && network.node(first!).counters.fences > 0);
     network.advance(ROUND_MS);
-    network.set('n1', 'k', 'new');
-    network.settle();
+    network.store('n1', 'k', 'new');
     network.release();
     network.advance(ROUND_MS);
     expect(held(network)).toEqual(['new', 'new', 'new']);

@@ -8,8 +8,7 @@ import { COLLECTOR, ofType, TestNetwork } from '../test-network.ts';
 function collecting(nodes = 3) {
   const network = new TestNetwork({ nodes });
   const [first] = network.replicasOf('k') as [string];
-  network.set(first, 'k', 'v');
-  network.settle();
+  network.store(first, 'k', 'v');
   network.del(first, 'k');
   network.settle();
   const { engine, counters } = network.node(first);

@@ -95,8 +95,7 @@ describe('With cluster-view redis', () => {
     nodes.expectEachKeyOnce();
     expect(nodes.onMasters(COUNT_KEYS).join()).toContain('this one leads 2');
     const key = keyOf(nodes.masters[0]!);
-    nodes.disconnect('n1');
-    nodes.kill('n1');
+    nodes.stop('n1');
     expect(nodes.client('n2').call(`GET ${key}`)).toBe('$-1');
     nodes.advance(30_000);
     expect(nodes.masters).toHaveLength(3);
@@ -182,8 +181,7 @@ describe('In the default view', () => {
   it('cluster_state fails without a majority, and not before', () => {
     const nodes = new ShardedNodes();
     const states = ['n1', 'n2'].map(name => {
-      nodes.disconnect(name);
-      nodes.kill(name);
+      nodes.stop(name);
       nodes.advance(15_000);
       return /cluster_state:(\w+)/.exec(nodes.client('n3').call('CLUSTER INFO'))![1];
     });

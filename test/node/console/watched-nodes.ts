@@ -78,9 +78,8 @@ export class WatchedNodes extends Nodes {
 
   /** The databases in which a client of this node fails to read or to write a key. */
   failing(name = 'n1'): readonly number[] {
-    const dbs = this.#dbs;
-    const commands = dbs.flatMap(db => [[db, 'GET probe'] as const, [db, 'SET probe v'] as const]);
+    const commands = this.#dbs.flatMap(db => [[db, 'GET probe'] as const, [db, 'SET probe v'] as const]);
     const replies = this.replies(name, commands);
-    return dbs.filter(db => commands.some(([of], i) => of === db && !/^[+$]/.test(replies[i]!)));
+    return this.#dbs.filter(db => commands.some(([of], i) => of === db && !/^[+$]/.test(replies[i]!)));
   }
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { FaultInjector } from '../../../src/node/member/fault-injection.ts';
 import { leaderlessOf } from '../../../src/sim/checkers/stored-keyspace.ts';
-import { client, Nodes, three } from '../test-nodes.ts';
+import { Nodes, three } from '../test-nodes.ts';
 
 function statuses(nodes: Nodes, seenBy: string): Record<string, string | undefined> {
   const node = nodes.nodes.get(seenBy)!;
@@ -9,57 +9,48 @@ function statuses(nodes: Nodes, seenBy: string): Record<string, string | undefin
   return Object.fromEntries(others.map(name => [name, node.member.memberOf(name)?.status]));
 }
 
-function run(nodes: Nodes, name: string, ...lines: string[]): string {
-  const redis = client(nodes.nodes.get(name)!);
-  for (const line of lines) {
-    redis.execute(line);
-    nodes.advance(1000);
-  }
-  return redis.output();
-}
-
 describe('A fault command', () => {
   it('isolates a node until it is undone, and then the node gets the writes that it has missed', () => {
     const nodes = three();
-    expect(run(nodes, 'n1', 'COTERIE NODE DOWN n2')).toBe('+OK\r\n');
+    expect(nodes.run('n1', 1_000, 'COTERIE NODE DOWN n2')).toBe('+OK\r\n');
     nodes.advance(20_000);
     expect(statuses(nodes, 'n1')).toEqual({ n2: 'dead', n3: 'alive' });
     expect(statuses(nodes, 'n3')).toEqual({ n1: 'alive', n2: 'dead' });
     expect(statuses(nodes, 'n2')).toEqual({ n1: 'dead', n3: 'dead' });
-    expect(run(nodes, 'n1', 'SELECT 1', 'SET k v')).toBe('+OK\r\n+OK\r\n');
-    expect(run(nodes, 'n2', 'SELECT 1', 'GET k')).toMatch(/^\+OK\r\n-UNAVAILABLE /);
-    expect(run(nodes, 'n3', 'COTERIE NODES')).toContain('held-down');
-    expect(run(nodes, 'n3', 'COTERIE NODE UP n2')).toBe('+OK\r\n');
+    expect(nodes.run('n1', 1_000, 'SELECT 1', 'SET k v')).toBe('+OK\r\n+OK\r\n');
+    expect(nodes.run('n2', 1_000, 'SELECT 1', 'GET k')).toMatch(/^\+OK\r\n-UNAVAILABLE /);
+    expect(nodes.run('n3', 1_000, 'COTERIE NODES')).toContain('held-down');
+    expect(nodes.run('n3', 1_000, 'COTERIE NODE UP n2')).toBe('+OK\r\n');
     nodes.advance(20_000);
     for (const name of ['n1', 'n2', 'n3']) expect(Object.values(statuses(nodes, name))).toEqual(['alive', 'alive']);
-    expect(run(nodes, 'n2', 'SELECT 1', 'GET k', 'COTERIE CONVERGED')).toBe('+OK\r\n$1\r\nv\r\n:0\r\n');
+    expect(nodes.run('n2', 1_000, 'SELECT 1', 'GET k', 'COTERIE CONVERGED')).toBe('+OK\r\n$1\r\nv\r\n:0\r\n');
   });
 
   it('can be undone on the isolated node', () => {
     const nodes = three();
-    run(nodes, 'n1', 'COTERIE NODE DOWN n2');
+    nodes.run('n1', 1_000, 'COTERIE NODE DOWN n2');
     nodes.advance(20_000);
-    run(nodes, 'n2', 'COTERIE NODE UP n2');
+    nodes.run('n2', 1_000, 'COTERIE NODE UP n2');
     nodes.advance(20_000);
     for (const name of ['n1', 'n2', 'n3']) expect(Object.values(statuses(nodes, name))).toEqual(['alive', 'alive']);
   });
 
   it('that cuts a link leaves both nodes alive, because the third node reaches both', () => {
     const nodes = three();
-    run(nodes, 'n2', 'COTERIE LINK DOWN n3 n1');
+    nodes.run('n2', 1_000, 'COTERIE LINK DOWN n3 n1');
     nodes.advance(20_000);
     expect(nodes.nodes.get('n1')!.cluster!.peerOf('n3')!.linked).toBe(false);
     expect(nodes.nodes.get('n3')!.cluster!.peerOf('n1')!.linked).toBe(false);
     expect(nodes.nodes.get('n1')!.cluster!.peerOf('n2')!.linked).toBe(true);
     expect(statuses(nodes, 'n1')).toEqual({ n2: 'alive', n3: 'alive' });
-    run(nodes, 'n1', 'COTERIE LINK UP n1 n3');
+    nodes.run('n1', 1_000, 'COTERIE LINK UP n1 n3');
     expect(nodes.nodes.get('n3')!.cluster!.peerOf('n1')!.linked).toBe(true);
   });
 
   it('reaches a node whose link comes up later', () => {
     const nodes = three();
     nodes.lost = envelope => envelope.from === 'n3' || envelope.to === 'n3';
-    run(nodes, 'n1', 'COTERIE NODE DOWN n2');
+    nodes.run('n1', 1_000, 'COTERIE NODE DOWN n2');
     nodes.lost = () => false;
     const [n2, n3] = ['n2', 'n3'].map(name => nodes.nodes.get(name)!);
     expect(n3!.cluster!.peerOf('n2')!.linked).toBe(true);
@@ -74,10 +65,10 @@ describe('A node that is to be isolated', () => {
   it('ignores records and gossip of nodes that do not know of the fault command yet', () => {
     const nodes = three();
     nodes.lost = envelope => envelope.from === 'n2';
-    run(nodes, 'n2', 'COTERIE NODE DOWN n2');
+    nodes.run('n2', 1_000, 'COTERIE NODE DOWN n2');
     const [n1, n2] = ['n1', 'n2'].map(name => nodes.nodes.get(name)!);
     expect(n1!.cluster!.peerOf('n2')!.linked).toBe(true);
-    run(nodes, 'n1', 'SET k v');
+    nodes.run('n1', 1_000, 'SET k v');
     const { store } = leaderlessOf(n2!)!.keyspaces.get(0)!;
     expect(store.accounts.keyCount).toBe(0);
     const before = n2!.member.memberOf('n1')!;
@@ -90,10 +81,10 @@ describe('A node that is to be isolated', () => {
 
   it('ignores the fault command if its fault-commands setting is off', () => {
     const nodes = new Nodes(name => ({ faultCommands: name !== 'n3' })).bootstrap();
-    run(nodes, 'n1', 'COTERIE NODE DOWN n3');
+    nodes.run('n1', 1_000, 'COTERIE NODE DOWN n3');
     expect(nodes.nodes.get('n1')!.member.faults.activeCount).toBe(1);
     expect(nodes.nodes.get('n3')!.member.faults.activeCount).toBe(0);
-    expect(run(nodes, 'n3', 'COTERIE NODE DOWN n1')).toMatch(/^-ERR fault commands are disabled/);
+    expect(nodes.run('n3', 1_000, 'COTERIE NODE DOWN n1')).toMatch(/^-ERR fault commands are disabled/);
   });
 });
 

@@ -5,6 +5,7 @@ import type { Node } from '../../../src/node/node.ts';
 import type { NodeOptions } from '../../../src/node/options/node-options.ts';
 import { EVENTUAL, QUORUM } from '../../dynamo/test-network.ts';
 import { SLOW } from '../../support/long.ts';
+import { run } from '../nodes-with-disks.ts';
 import { client, type Nodes, three } from '../test-nodes.ts';
 
 const HORIZON_MS = 20_000;
@@ -13,13 +14,6 @@ const OPTIONS: Partial<NodeOptions> = {
   tombstoneHorizonMs: HORIZON_MS,
 };
 const OOM = "-OOM command not allowed when used memory > 'maxmemory'.";
-
-function say(nodes: Nodes, node: Node, line: string): string {
-  const session = client(node);
-  session.execute(line);
-  nodes.advance(100);
-  return session.output();
-}
 
 /** Sets keys that soon expire, until one is refused. @returns the error. */
 function fillWithExpired(nodes: Nodes, node: Node): string {
@@ -44,10 +38,10 @@ function membersOf(node: Node): readonly string[] {
 function withOneCutOff(changes: Partial<NodeOptions> = {}) {
   const nodes = three({ ...OPTIONS, ...changes });
   const [n1, n2, n3] = ['n1', 'n2', 'n3'].map(name => nodes.nodes.get(name)!) as [Node, Node, Node];
-  say(nodes, n1, 'SET k old');
+  run(nodes, n1, 'SET k old');
   nodes.lost = ({ from, to }) => from === 'n3' || to === 'n3';
   nodes.advance(20_000);
-  say(nodes, n1, 'DEL k');
+  run(nodes, n1, 'DEL k');
   return { nodes, n1, n2, n3 };
 }
 
@@ -65,13 +59,13 @@ describe('When expired keys fill the memory while a node is down', () => {
       ['n1', 'n2'],
       ['n1', 'n2'],
     ]);
-    expect(say(nodes, n1, 'SET l v')).toBe('+OK\r\n');
+    expect(run(nodes, n1, 'SET l v')).toBe('+OK\r\n');
 
-    expect(say(nodes, n3, 'SET only-here v')).toBe('+OK\r\n');
+    expect(run(nodes, n3, 'SET only-here v')).toBe('+OK\r\n');
     nodes.lost = () => false;
     nodes.linkAll();
     nodes.advance(5_000);
-    expect(say(nodes, n1, 'GET k')).toBe('$-1\r\n');
+    expect(run(nodes, n1, 'GET k')).toBe('$-1\r\n');
     expect(nodes.logged).toContain(
       'n3: the cluster lacks the changes that this node could not replicate before its removal: with a data-dir they remain in the store that the next start sets aside',
     );
@@ -84,7 +78,7 @@ describe('When expired keys fill the memory while a node is down', () => {
     }
     nodes.advance(10_000);
     expect(membersOf(later)).toEqual(['n1', 'n2', 'n3']);
-    expect(['GET k', 'GET l'].map(line => say(nodes, later, line))).toEqual(['$-1\r\n', '$1\r\nv\r\n']);
+    expect(['GET k', 'GET l'].map(line => run(nodes, later, line))).toEqual(['$-1\r\n', '$1\r\nv\r\n']);
   });
 
   it('the node stays a member before the horizon, and without a horizon', SLOW, () => {
@@ -113,7 +107,7 @@ describe('When a partition heals after more than the horizon', () => {
     const [n1, n3] = [nodes.nodes.get('n1')!, nodes.nodes.get('n3')!];
     nodes.lost = ({ from, to }) => from !== to;
     nodes.advance(40_000);
-    expect(say(nodes, n3, 'SET only-here v')).toBe('+OK\r\n');
+    expect(run(nodes, n3, 'SET only-here v')).toBe('+OK\r\n');
     fillWithExpired(nodes, n1);
     nodes.advance(2 * HORIZON_MS);
     nodes.lost = ({ from, to }) => from === 'n3' || to === 'n3';
@@ -124,7 +118,7 @@ describe('When a partition heals after more than the horizon', () => {
     nodes.linkAll();
     nodes.advance(2 * HORIZON_MS);
     expect(membersOf(n1)).toEqual(['n1', 'n2', 'n3']);
-    expect(say(nodes, n1, 'GET only-here')).toBe('$1\r\nv\r\n');
+    expect(run(nodes, n1, 'GET only-here')).toBe('$1\r\nv\r\n');
   });
 });
 

@@ -30,8 +30,7 @@ beforeEach(() => {
 
 describe('Metrics of replication', () => {
   it('show a dead member, and how much it has missed for how long', () => {
-    nodes.kill('n3');
-    for (const name of ['n1', 'n2']) nodes.nodes.get(name)!.linkDown('n3');
+    nodes.crash('n3');
     expect(['n2', 'n3'].map(peer => metric('n1', `peer_reachable{peer="${peer}"}`))).toEqual([1, 0]);
     write('n1', 0, 'a');
     nodes.advance(20_000);

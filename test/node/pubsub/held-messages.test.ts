@@ -8,7 +8,6 @@ import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { PubSubMessages } from '../../../src/node/messages/pubsub-messages.ts';
 import { HeldMessages } from '../../../src/node/pubsub/held-messages.ts';
-import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
 import { EVERY_SLOT } from '../../../src/storage/records/slot-vector.ts';
 import { keysUpTo, tokenOf, whileLosing } from '../../dynamo/sessions/session-nodes.ts';
@@ -27,7 +26,7 @@ const WARNING = 'delivered a message before the writes that it announces';
 
 /** Nodes with their roles for the key `k` of database 0, which is `old` in all databases. */
 function withRoles(nodes = new CrdtNodes(3, { keyspaces: [EVENTUAL, QUORUM, MIRROR, STRONG] })) {
-  const owners = ownersOf(nodes, 'n1', 'k');
+  const owners = nodes.ownersOf('k');
   const [first, second, third] = owners as [string, string, string];
   nodes.defersSoon = true;
   for (const db of [0, 2]) nodes.at(first, db).call('SET k old');
@@ -35,12 +34,7 @@ function withRoles(nodes = new CrdtNodes(3, { keyspaces: [EVENTUAL, QUORUM, MIRR
   return { nodes, first, second, third, others: [...nodes.nodes.keys()].filter(name => !owners.includes(name)) };
 }
 
-function ownersOf(nodes: Nodes, viewer: string, key: string): readonly string[] {
-  const { placement } = storedKeyspace(nodes.node(viewer), 0)!;
-  return placement.replicasOf(slotOf(Buffer.from(key))).map(({ name }) => name);
-}
-
-/** Keeps writes from reaching these nodes. @returns the function that lets them arrive. */
+/** Keeps writes from reaching these nodes, until `release`. */
 function delayWritesTo(nodes: Nodes, ...names: readonly string[]): void {
   nodes.hold(({ to, bytes }) => names.includes(to) && CARRY_WRITES.includes(bytes[0]!));
 }
@@ -134,7 +128,7 @@ const [, ...SET_AND_PUBLISH] = ANNOUNCEMENTS['PUBLISH']!;
 function readInOtherRegion(db: number): string {
   const nodes = new RegionNodes('a1 b1 b2').form();
   const levels = db === 1 ? ['SELECT 1', 'COTERIE CONSISTENCY READ local-one WRITE local-quorum'] : [];
-  const [relayName, other] = ownersOf(nodes, 'a1', 'k').filter(name => name !== 'a1') as [string, string];
+  const [relayName, other] = nodes.ownersOf('k', 0, 'a1').filter(name => name !== 'a1') as [string, string];
   const publisher = clientOf(nodes, 'a1', ...levels, 'SET k old');
   const clients = [clientOf(nodes, other, 'SUBSCRIBE c'), clientOf(nodes, other, ...levels)] as const;
   nodes.roundTripMs = 40;
@@ -369,7 +363,7 @@ describe("While another connection's event is held, a subscriber gets in order",
     const keyspaces = [{ ...EVENTUAL, coordinator: 'first' as const }, QUORUM, MIRROR, STRONG];
     const { nodes, first, second, third } = withRoles(new CrdtNodes(3, { keyspaces }));
     const subscriber = nodes.client(third, 'CONFIG SET notify-keyspace-events KA', 'PSUBSCRIBE __key*');
-    const other = keysUpTo(100).find(key => ownersOf(nodes, first, key)[0] === second)!;
+    const other = keysUpTo(100).find(key => nodes.ownersOf(key, 0, first)[0] === second)!;
     delayWritesTo(nodes, third);
     nodes.client(second, `SET ${other} 1`);
     nodes.hold(({ from, to, bytes }) => from === second && to === third && CARRY_WRITES.includes(bytes[0]!));
@@ -386,7 +380,7 @@ describe('A key that two regions write at the same time', SLOW, () => {
   /** @returns the nodes, and the owners of `k` in each region, of which the first is the relay. */
   function inTwoRegions() {
     const nodes = new RegionNodes('a1 a2 b1 b2').form();
-    const ownersIn = (region: string) => ownersOf(nodes, `${region}1`, 'k').filter(name => name[0] === region);
+    const ownersIn = (region: string) => nodes.ownersOf('k', 0, `${region}1`).filter(name => name[0] === region);
     return { nodes, a: ownersIn('a'), b: ownersIn('b') };
   }
 

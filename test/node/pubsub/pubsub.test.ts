@@ -1,29 +1,20 @@
 import { describe, expect, it } from 'vitest';
 import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
-import { executeAlone } from '../execute-alone.ts';
+import { Client } from '../linked-nodes.ts';
 import { type Nodes, three } from '../test-nodes.ts';
 
 /** A client of one node that can subscribe. */
 function clientOf(nodes: Nodes, name: string, id = 1) {
-  const socket = { id, address: 'c:1', localAddress: 'n:1', queuedBytes: 0, unreadBytes: 0 };
-  const session = nodes.nodes.get(name)!.openSession(socket, () => {});
-  const received = (): string => {
-    session.sendMessages(Number.POSITIVE_INFINITY);
-    return Buffer.concat(session.output.takeSegments()).toString('latin1').replaceAll(/\r\n/g, ' ').trim();
-  };
+  const client = new Client(nodes, name, { id });
   return {
-    session,
-    received,
-    send: (line: string) =>
-      executeAlone(
-        session,
-        line.split(' ').map(word => Buffer.from(word)),
-      ),
-    /** Runs a command to its end. */
+    session: client.session,
+    received: () => client.received(),
+    send: (line: string) => client.send(line),
+    /** Runs a command as far as it gets without time passing. */
     run(line: string): string {
-      this.send(line);
+      client.send(line);
       nodes.settle();
-      return received();
+      return client.received();
     },
   };
 }

@@ -1,7 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { sum } from '../../../src/lib/sum.ts';
 import { SharedBudget } from '../../../src/node/sessions/shared-budget.ts';
-import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { type Client, LinkedNodes } from '../linked-nodes.ts';
 
 const MIB = 1 << 20;
@@ -12,11 +11,8 @@ const VALUE = 'v'.repeat(MIB);
 function crowd(db: number, isOwner: boolean) {
   const nodes = new LinkedNodes({}, undefined, 4);
   const writer = nodes.client('n1', `SELECT ${db}`, `SET s ${VALUE}`, `HSET {s}h f ${VALUE}`);
-  const owners = nodes
-    .node('n1')
-    .cluster!.databaseOf(db)!
-    .replicasOf(slotOf(Buffer.from('s')));
-  const name = [...nodes.nodes.keys()].find(each => owners.some(({ name }) => name === each) === isOwner)!;
+  const owners = nodes.ownersOf('s', db);
+  const name = [...nodes.nodes.keys()].find(each => owners.includes(each) === isOwner)!;
   const clients = Array.from({ length: CLIENTS }, () => nodes.client(name, `SELECT ${db}`));
   nodes.defersSoon = true;
   return { nodes, writer, clients, budget: nodes.node(name).clients.budget };

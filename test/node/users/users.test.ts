@@ -348,8 +348,7 @@ describe('The aclfile', () => {
     const others = new Map(Array.from({ length: 10_000 }, (_, i) => [`t${i}`, undefined]));
     nodes.nodes.get('n1')!.users.change(others, () => {});
     nodes.advance(500);
-    nodes.disconnect('n3');
-    nodes.kill('n3');
+    nodes.stop('n3');
     nodes.start('n3');
     nodes.connect('n3');
     nodes.advance(1_000);

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { SLOW } from '../../support/long.ts';
-import { ownersOf } from '../transactions/transaction-nodes.ts';
 import { CrdtNodes, pairs, plain } from './crdt-nodes.ts';
 
 describe.each([0, 2])('when both sides of a partition write to database %i', db => {
@@ -173,7 +172,7 @@ describe.each([0, 1, 2])('collections in database %i', db => {
 it('a field that is added during RENAME stays under the old name', () => {
   const nodes = new CrdtNodes();
   // The first owner reads the key before the other client's write arrives.
-  const [first, second] = ownersOf(nodes, 1, 'a') as [string, string];
+  const [first, second] = nodes.ownersOf('a', 1) as [string, string];
   const renamer = nodes.client(first, 'SELECT 1', 'HSET a old 1');
   const writer = nodes.at(second, 1);
   renamer.send('RENAME a b');

@@ -24,9 +24,7 @@ export class CrdtNodes extends LinkedNodes {
     const names = [...this.nodes.keys()];
     this.advance(1_000);
     for (const name of names) this.kill(name);
-    for (const name of names) this.start(name);
-    this.advance(100);
-    for (const name of names) this.connect(name);
+    this.bringBack(...names);
     this.advance(5_000);
   }
 

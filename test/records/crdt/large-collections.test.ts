@@ -23,7 +23,7 @@ import { RecordStore } from '../../../src/storage/record-store.ts';
 import { EVENTUAL } from '../../dynamo/test-network.ts';
 import type { Client } from '../../node/linked-nodes.ts';
 import { plant } from '../../support/plant.ts';
-import { defaultNodes, ownersOf } from '../transactions/transaction-nodes.ts';
+import { defaultNodes } from '../transactions/transaction-nodes.ts';
 import { CrdtNodes, plain } from './crdt-nodes.ts';
 
 const SIZE = MAX_FIELDS + 500;
@@ -180,7 +180,7 @@ describe('a quorum read of a large sorted set', () => {
   /** The first owner misses a write and a deletion, which the second one coordinates. */
   function afterMissedWrites(): string {
     const nodes = new CrdtNodes(3);
-    const [first, second] = ownersOf(nodes, 1, 'z') as [string, string];
+    const [first, second] = nodes.ownersOf('z', 1) as [string, string];
     const client = fill(nodes, 1, first);
     nodes.advance(15_000);
     const writes: readonly number[] = [MessageType.replicate, MessageType.batchedWrites];
@@ -203,7 +203,7 @@ describe('a quorum read of a large sorted set', () => {
 
   it('compares nothing while the other replicas only lag behind the first owner', () => {
     const nodes = defaultNodes(3);
-    const [first, second] = ownersOf(nodes, 1, 'z') as [string, string];
+    const [first, second] = nodes.ownersOf('z', 1) as [string, string];
     const client = fill(nodes, 1, first);
     nodes.advance(30_000);
     const writes: readonly number[] = [MessageType.replicate, MessageType.batchedWrites];
@@ -217,7 +217,7 @@ describe('a quorum read of a large sorted set', () => {
 
 it.each([0, 1, 2])('a large sorted set is read at a quorum while owner %i lacks thousands of increments', position => {
   const nodes = CrdtNodes.onDisks({ coordinator: 'first' });
-  const owners = ownersOf(nodes, 1, 'z');
+  const owners = nodes.ownersOf('z', 1);
   const [away, other] = [owners[position]!, owners.at(position - 1)!];
   fill(nodes, 1, other);
   nodes.advance(15_000);
@@ -227,9 +227,7 @@ it.each([0, 1, 2])('a large sorted set is read at a quorum while owner %i lacks 
   expect(nodes.at(other, 1).call(`EVAL "${script}" 1 z`)).toBe('$-1');
   const repairs: readonly number[] = [MessageType.syncPage, MessageType.hint];
   nodes.lost = ({ bytes }) => repairs.includes(bytes[0]!);
-  nodes.start(away);
-  nodes.advance(100);
-  nodes.connect(away);
+  nodes.bringBack(away);
   nodes.advance(1_000);
   const reads = vi.spyOn(ReadCoordinator.prototype, 'read');
   for (const [i, name] of owners.entries()) {
@@ -244,14 +242,12 @@ it.each([0, 1, 2])('a large sorted set is read at a quorum while owner %i lacks 
 describe('a large sorted set whose owner has lost its data', () => {
   const restart = (nodes: CrdtNodes, name: string): void => {
     nodes.crash(name);
-    nodes.start(name);
-    nodes.advance(100);
-    nodes.connect(name);
+    nodes.bringBack(name);
   };
 
   it.each([0, 1, 2])('is incremented and read at a quorum on all nodes, without a copy for owner %i', position => {
     const nodes = defaultNodes(3);
-    const owners = ownersOf(nodes, 1, 'z');
+    const owners = nodes.ownersOf('z', 1);
     fill(nodes, 1);
     nodes.advance(30_000);
     nodes.lost = ({ bytes }) => bytes[0] === MessageType.syncPageReply;
@@ -280,7 +276,7 @@ describe('a large sorted set whose owner has lost its data', () => {
 
   it('is read by a session at R = 1, which compares it only with the owner that has its write', () => {
     const nodes = defaultNodes(3);
-    const [first, second, third] = ownersOf(nodes, 0, 'z') as [string, string, string];
+    const [first, second, third] = nodes.ownersOf('z') as [string, string, string];
     const client = fill(nodes, 0, second);
     nodes.advance(30_000);
     const lost: readonly number[] = [MessageType.syncPageReply, MessageType.replicate, MessageType.batchedWrites];

@@ -3,7 +3,7 @@ import type { Transaction } from '../../../src/commands/core/key-operation.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { Transactions } from '../../../src/records/transactions/transactions.ts';
 import { plant } from '../../support/plant.ts';
-import { defaultNodes, ownersOf } from '../transactions/transaction-nodes.ts';
+import { defaultNodes } from '../transactions/transaction-nodes.ts';
 import type { CrdtNodes } from './crdt-nodes.ts';
 
 /** Runs the commands on the node of the next follow-up, just before that. */
@@ -14,7 +14,7 @@ function beforeFollowUp(
   alter: Partial<Transaction> = {},
 ): void {
   const { run } = Transactions.prototype;
-  const client = nodes.at(db === 2 ? 'n1' : ownersOf(nodes, db, 'a')[0]!, db);
+  const client = nodes.at(db === 2 ? 'n1' : nodes.ownersOf('a', db)[0]!, db);
   const intervening: typeof run = function (this: Transactions, operation, rules) {
     if (operation.kind !== 'transaction' || operation.observed === undefined) return run.call(this, operation, rules);
     for (const line of lines) client.call(line);

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { SlotVectors } from '../../../src/dynamo/sessions/slot-vectors.ts';
 import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
+import { tokenOf, whileLosing } from '../../dynamo/sessions/session-nodes.ts';
 import type { Client } from '../../node/linked-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
@@ -11,15 +12,7 @@ const LOST = '-STALE this session has seen data that may have been lost with n1'
 
 /** Runs an action while these nodes receive no data. Membership gossip continues. */
 function whileDeaf<T>(nodes: CrdtNodes, deaf: readonly string[], action: () => T): T {
-  const { lost } = nodes;
-  nodes.lost = ({ to, bytes }) => deaf.includes(to) && bytes[0] !== 0;
-  const result = action();
-  nodes.lost = lost;
-  return result;
-}
-
-function tokenOf(client: Client): string {
-  return plain(client.call('COTERIE SESSION'));
+  return whileLosing(nodes, ({ to }) => deaf.includes(to), action);
 }
 
 /** A token of a session at n1 whose last writes n3 has missed. */
@@ -44,10 +37,7 @@ function tokenWithUnsharedField(nodes: CrdtNodes): string {
 
 /** Kills nodes, and waits until the others know. */
 function kill(nodes: CrdtNodes, ...names: readonly string[]): void {
-  for (const name of names) {
-    nodes.disconnect(name);
-    nodes.kill(name);
-  }
+  nodes.stop(...names);
   nodes.advance(4_000);
 }
 

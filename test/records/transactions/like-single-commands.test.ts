@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
 import { TransactionRunner } from '../../../src/records/transactions/transaction-runner.ts';
 import { plain } from '../crdt/crdt-nodes.ts';
-import { defaultNodes, KEYSPACES, multi, ownersOf, scriptOf } from './transaction-nodes.ts';
+import { defaultNodes, KEYSPACES, multi, scriptOf } from './transaction-nodes.ts';
 
 const WRITES: readonly number[] = [MessageType.replicate, MessageType.batchedWrites];
 
@@ -48,7 +48,7 @@ describe('Like single commands, a transaction', () => {
 
   it('overwrites keys without a read at W = 1', () => {
     const nodes = defaultNodes();
-    const [first, second, third] = ownersOf(nodes, 1, '{t}') as [string, string, string];
+    const [first, second, third] = nodes.ownersOf('{t}', 1) as [string, string, string];
     nodes.crash(second, third);
     const client = nodes.client(first, 'SELECT 1', 'COTERIE CONSISTENCY WRITE ONE');
     expect(multi(client, 'SET {t}a 1 EX 9', 'INCR {t}a', 'MSET {t}b 1 {t}c 2')).toBe('*3 +OK :2 +OK');
@@ -57,7 +57,7 @@ describe('Like single commands, a transaction', () => {
 
   it("sees its connection's write to a key that it has not declared", () => {
     const nodes = defaultNodes();
-    const [first, second] = ownersOf(nodes, 0, '{t}') as [string, string];
+    const [first, second] = nodes.ownersOf('{t}') as [string, string];
     const client = nodes.at(second, 0);
     client.pipeline(['SET {t} v', 'SET {t}k old']);
     nodes.lost = ({ to, bytes }) => to === first && WRITES.includes(bytes[0]!);
@@ -67,7 +67,7 @@ describe('Like single commands, a transaction', () => {
 
   it('succeeds while an owner that does not coordinate it is frozen', () => {
     const nodes = defaultNodes();
-    const [, second, third] = ownersOf(nodes, 0, '{t}') as [string, string, string];
+    const [, second, third] = nodes.ownersOf('{t}') as [string, string, string];
     nodes.kill(third);
     const client = nodes.at(second, 0);
     expect(client.call(scriptOf(['INCR {t}', 'INCR {t}undeclared'], ['{t}']))).toBe('*2 :1 :1');
@@ -78,7 +78,7 @@ describe('Like single commands, a transaction', () => {
 
 it('a MULTI that only reads sees all of a script, on a node that has fetched one of its records', () => {
   const nodes = defaultNodes();
-  const [, second] = ownersOf(nodes, 0, '{t}') as [string, string];
+  const [, second] = nodes.ownersOf('{t}') as [string, string];
   const writer = nodes.at(second, 0);
   writer.call('MSET {t}a old {t}b old');
   nodes.lost = ({ to, bytes }) => to === second && WRITES.includes(bytes[0]!);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { MessageType } from '../../../src/engine-host/wire/message-type.ts';
 import { PubSub } from '../../../src/node/pubsub/pubsub.ts';
 import type { Client } from '../../node/linked-nodes.ts';
-import { defaultNodes, ownersOf, scriptOf } from './transaction-nodes.ts';
+import { defaultNodes, scriptOf } from './transaction-nodes.ts';
 
 const COUNT = `EVAL "return redis.call('publish', 'news', 'm' .. redis.call('incr', KEYS[1]))" 1 k`;
 
@@ -11,7 +11,7 @@ const heardBy = (subscriber: Client): string => (subscriber.received().match(/(?
 /** Three nodes, named by their place among the owners of `k`, and a subscriber on the last. */
 function setUp(db: number) {
   const nodes = defaultNodes();
-  const [first, second, third] = ownersOf(nodes, db, 'k') as [string, string, string];
+  const [first, second, third] = nodes.ownersOf('k', db) as [string, string, string];
   const subscriber = nodes.client(third, 'SUBSCRIBE news');
   return { nodes, first, second, third, subscriber };
 }

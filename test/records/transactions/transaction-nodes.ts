@@ -1,5 +1,4 @@
 import type { NodeOptions } from '../../../src/node/options/node-options.ts';
-import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { EVENTUAL, MIRROR, QUORUM } from '../../dynamo/test-network.ts';
 import type { Client } from '../../node/linked-nodes.ts';
 import { STRONG } from '../../strong/strong-nodes.ts';
@@ -27,9 +26,4 @@ export function multi(client: Client, ...lines: readonly string[]): string {
 export function scriptOf(lines: readonly string[], keys: readonly string[]): string {
   const calls = lines.map(line => `redis.pcall(${line.split(' ').map(word => `'${word}'`)})`);
   return `EVAL "return {${calls}}" ${keys.length} ${keys.join(' ')}`.trim();
-}
-
-export function ownersOf(nodes: CrdtNodes, db: number, key: string): readonly string[] {
-  const database = nodes.node('n1').cluster!.databaseOf(db)!;
-  return database.replicasOf(slotOf(Buffer.from(key))).map(({ name }) => name);
 }

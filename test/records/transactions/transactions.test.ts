@@ -5,7 +5,7 @@ import { ENCODING } from '../../../src/protocol/rdb/value-output.ts';
 import { StringHistory } from '../../../src/records/transactions/string-changes.ts';
 import { TransactionRunner } from '../../../src/records/transactions/transaction-runner.ts';
 import { pairs, plain } from '../crdt/crdt-nodes.ts';
-import { defaultNodes, KEYSPACES, multi, ownersOf, scriptOf } from './transaction-nodes.ts';
+import { defaultNodes, KEYSPACES, multi, scriptOf } from './transaction-nodes.ts';
 
 const LIMITER = ['SET {t}n 0 PX 900000 NX', 'INCRBY {t}n 2', 'HSETNX {t}h f 0', 'HINCRBY {t}h f 3', 'ZINCRBY {t}z 4 m'];
 
@@ -177,7 +177,7 @@ describe.each([0, 1, 2])('a transaction in database %i', db => {
 describe('a script', () => {
   it('is cached on the node of its client, until SCRIPT FLUSH', () => {
     const nodes = defaultNodes(4);
-    const other = [...nodes.nodes.keys()].find(name => !ownersOf(nodes, 1, 'k').includes(name))!;
+    const other = [...nodes.nodes.keys()].find(name => !nodes.ownersOf('k', 1).includes(name))!;
     const client = nodes.at(other, 1);
     const source = `"return redis.call('incr', KEYS[1])"`;
     const sha = plain(client.call(`SCRIPT LOAD ${source}`));
@@ -197,7 +197,7 @@ describe('a script', () => {
 
   it('reads the keys that it has not declared at the quorum', () => {
     const nodes = defaultNodes();
-    const [first, second] = ownersOf(nodes, 1, '{t}') as [string, string];
+    const [first, second] = nodes.ownersOf('{t}', 1) as [string, string];
     nodes.disconnect(first);
     nodes.at(second, 1).pipeline(['SET {t}pointer {t}target', 'SET {t}target found']);
     nodes.connect(first);
@@ -227,7 +227,7 @@ describe('a script', () => {
       nodes.nowMs += 300;
       return run.apply(this, args);
     });
-    const [first] = ownersOf(nodes, 1, '{t}') as [string];
+    const [first] = nodes.ownersOf('{t}', 1) as [string];
     expect(nodes.at(first, 1).call(scriptOf(['INCR {t}undeclared'], ['{t}']))).toBe('*1 :1');
     expect(runs).toHaveBeenCalledTimes(2);
   });
@@ -244,7 +244,7 @@ describe('a script', () => {
 
 it('the records of a transaction reach a replica in one message', () => {
   const nodes = defaultNodes();
-  const [first, , last] = ownersOf(nodes, 0, '{t}') as [string, string, string];
+  const [first, , last] = nodes.ownersOf('{t}') as [string, string, string];
   const sizes: number[] = [];
   nodes.lost = ({ to, bytes }) => {
     if (to === last && bytes.includes('{t}')) sizes.push(bytes.length);
@@ -260,7 +260,7 @@ it('the records of a transaction reach a replica in one message', () => {
 
 it('a session reads what its script has written, on a node that has missed it', () => {
   const nodes = defaultNodes();
-  const [, second] = ownersOf(nodes, 0, '{t}') as [string, string];
+  const [, second] = nodes.ownersOf('{t}') as [string, string];
   const client = nodes.at(second, 0);
   client.pipeline(['SET {t}a old', 'SET {t}b old', 'HSET {t}h f old']);
   const writes: readonly number[] = [MessageType.replicate, MessageType.batchedWrites];
@@ -271,7 +271,7 @@ it('a session reads what its script has written, on a node that has missed it', 
 
 it('a script reads what its session has written, although the first owner has missed it', () => {
   const nodes = defaultNodes();
-  const [first, second] = ownersOf(nodes, 0, '{t}') as [string, string];
+  const [first, second] = nodes.ownersOf('{t}') as [string, string];
   const client = nodes.at(second, 0);
   client.pipeline(['SET {t}a old', 'SET {t}b old']);
   nodes.lost = ({ to, bytes }) => to === first && bytes[0] === MessageType.replicate;

@@ -6,22 +6,11 @@ import { INTERNAL_INDEX } from '../../../src/types/dataset/databases.ts';
 import type { Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
-import { groupOf, groupSeenBy, STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
+import { groupOf, groupSeenBy, lastIndex, STRONG, StrongClient, threeStrong, waiting } from '../strong-nodes.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const popped = (key: string, element: string): string =>
   `*2\r\n$${key.length}\r\n${key}\r\n$${element.length}\r\n${element}\r\n`;
-
-/** Sends a blocking command from a new client. */
-function waiting(nodes: Nodes, node: string, command: string): StrongClient {
-  const client = new StrongClient(nodes, node);
-  expect(client.call(command)).toBe('');
-  return client;
-}
-
-function lastIndex(nodes: Nodes): number {
-  return groupSeenBy(nodes, 'n1').lastEntry.index;
-}
 
 describe('Blocked clients', () => {
   it('are served in arrival order, whatever their nodes', () => {

@@ -1,25 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { LinkedNodes } from '../../node/linked-nodes.ts';
-import type { Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
-import { groupSeenBy, StrongClient, threeStrong } from '../strong-nodes.ts';
+import { groupSeenBy, lastIndex, StrongClient, threeStrong, waiting } from '../strong-nodes.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
-
-/** Sends a blocking command from a new client. */
-function waiting(nodes: Nodes, node: string, command: string): StrongClient {
-  const client = new StrongClient(nodes, node);
-  expect(client.call(command)).toBe('');
-  return client;
-}
 
 const entry = (id: string): string => `*2\r\n$3\r\n${id}\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n`;
 const entries = (key: string, ...ids: readonly string[]): string =>
   `*1\r\n*2\r\n$${key.length}\r\n${key}\r\n*${ids.length}\r\n${ids.map(entry).join('')}`;
-
-function lastIndex(nodes: Nodes): number {
-  return groupSeenBy(nodes, 'n1').lastEntry.index;
-}
 
 describe('Clients blocked on a stream', () => {
   it('each get all entries after the ID that they specify', () => {

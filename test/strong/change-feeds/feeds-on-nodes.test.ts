@@ -23,12 +23,9 @@ function twoShards(durability: 'none' | 'sync') {
   const voters = shards.map(({ voters }) => voters[0]!);
   const restart = (shard: number, meanwhile = () => {}) => {
     nodes.advance(1_000);
-    nodes.disconnect(voters[shard]!);
-    nodes.kill(voters[shard]!);
+    nodes.stop(voters[shard]!);
     meanwhile();
-    nodes.start(voters[shard]!);
-    nodes.advance(100);
-    nodes.connect(voters[shard]!);
+    nodes.bringBack(voters[shard]!);
     nodes.advance(10_000);
   };
   return { nodes, voters, restart };

@@ -52,8 +52,7 @@ describe('A new cluster', () => {
   it('reaches the newest version although a voter has stopped before the first write', () => {
     introduce('HSETEX h EX 9 FIELDS 1 f v');
     const nodes = threeStrong();
-    nodes.kill('n3');
-    for (const name of ['n1', 'n2']) nodes.nodes.get(name)!.linkDown('n3');
+    nodes.crash('n3');
     nodes.outdated.add('n3');
     nodes.advance(3_000);
     expect(new StrongClient(nodes, 'n1').call('HSETEX h EX 9 FIELDS 1 f v')).toBe(':1\r\n');

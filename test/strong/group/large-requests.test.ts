@@ -6,7 +6,6 @@ import { SINCE } from '../../../src/protocol/redis/log-version.ts';
 import { SimulatedDisk } from '../../../src/sim/disk/simulated-disk.ts';
 import { encodeBatch, encodeLargeBatch } from '../../../src/strong/machine/requests/batch.ts';
 import { MAX_ENTRY_BYTES, sizeErrorOf } from '../../../src/strong/member/request-size.ts';
-import type { Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { groupSeenBy, ON_DISK, StrongClient, threeStrong } from '../strong-nodes.ts';
@@ -14,15 +13,6 @@ import { groupSeenBy, ON_DISK, StrongClient, threeStrong } from '../strong-nodes
 const LARGE = 'x'.repeat(17 << 20);
 
 const requestOf = (...commands: Buffer[][]): Request => ({ protocol: 2, isRead: false, commands, watched: undefined });
-
-function untilReply(nodes: Nodes, client: StrongClient, command: readonly string[]): string {
-  client.send(command);
-  for (;;) {
-    nodes.advance(20);
-    const reply = client.replies();
-    if (reply !== '') return reply;
-  }
-}
 
 it('A small flush that is slow because of earlier large writes causes no election', () => {
   const nodes = threeStrong(ON_DISK);
@@ -34,7 +24,7 @@ it('A small flush that is slow because of earlier large writes causes no electio
     const durationsMs = [1_500];
     drive.flushMs = () => durationsMs.pop() ?? 1;
   }
-  expect(untilReply(nodes, client, ['INCR', 'n'])).toBe(':1\r\n');
+  expect(client.callUntilReply(['INCR', 'n'])).toBe(':1\r\n');
   nodes.advance(2_000);
   expect(groupSeenBy(nodes, 'n1')).toMatchObject({ leader, term });
 });
@@ -50,7 +40,7 @@ describe('A request above 16 MiB', () => {
       const durationsMs = [1_200];
       drive.flushMs = () => durationsMs.pop() ?? 1;
     }
-    expect(untilReply(nodes, client, ['SET', 'key', LARGE])).toBe('+OK\r\n');
+    expect(client.callUntilReply(['SET', 'key', LARGE])).toBe('+OK\r\n');
     expect(client.call('STRLEN key')).toBe(`:${LARGE.length}\r\n`);
     expect(groupSeenBy(nodes, node)).toMatchObject({ leader, term });
   });

@@ -10,8 +10,7 @@ function stop(nodes: Nodes, name: string): number {
   const node = nodes.nodes.get(name)!;
   while (node.prepareShutdown()) nodes.advance(20);
   node.member.leave();
-  nodes.kill(name);
-  for (const other of nodes.nodes.values()) other.linkDown(name);
+  nodes.crash(name);
   return nodes.nowMs - fromMs;
 }
 

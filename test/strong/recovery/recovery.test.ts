@@ -6,24 +6,15 @@ import { SLOW } from '../../support/long.ts';
 import { ShardedNodes } from '../shards/sharded-nodes.ts';
 
 function restart(nodes: ShardedNodes, ...names: readonly string[]): void {
-  for (const name of names) nodes.start(name);
-  nodes.advance(200);
-  for (const name of names) nodes.connect(name);
+  nodes.bringBack(...names);
   nodes.advance(5_000);
-}
-
-function stop(nodes: ShardedNodes, ...names: readonly string[]): void {
-  for (const name of names) {
-    nodes.disconnect(name);
-    nodes.kill(name);
-  }
 }
 
 it('a node that has lost its disk recovers the group from the replica of another node', () => {
   const nodes = new ShardedNodes({ durability: 'sync' });
   nodes.client('n1', 'SET k v');
   nodes.advance(200);
-  stop(nodes, 'n1', 'n2');
+  nodes.stop('n1', 'n2');
   for (const name of ['n1', 'n2']) nodes.drives.delete(name);
   restart(nodes, 'n1', 'n2');
   const client = nodes.client('n1');
@@ -39,10 +30,10 @@ describe('A replica that a forced recovery discards', () => {
     const nodes = new ShardedNodes({ durability: 'sync' });
     const copies: ((made: BackupResult) => void)[] = [];
     nodes.backups = { make() {}, setAside: (_, done) => void copies.push(done) };
-    stop(nodes, 'n3');
+    nodes.stop('n3');
     nodes.advance(3_000);
     expect(nodes.client('n1').call('SET k only-here')).toBe('+OK');
-    stop(nodes, 'n1', 'n2');
+    nodes.stop('n1', 'n2');
     restart(nodes, 'n3');
     expect(nodes.client('n3').call('COTERIE GROUPS BOOTSTRAP 0 FORCE')).toBe('+OK');
     const opened = vi.spyOn(nodes, 'diskOf');
@@ -79,10 +70,10 @@ describe('A replica that a forced recovery discards', () => {
     nodes.backups = { make() {}, setAside() {} };
     const leader = nodes.keyspaceOf('n1').shards.root.view.leader!;
     const [first, second] = ['n1', 'n2', 'n3'].filter(name => name !== leader) as [string, string];
-    stop(nodes, first, second);
+    nodes.stop(first, second);
     nodes.client(leader).send(`EVAL "for i = 1, 5000 do redis.call('HSET', 'h', i, string.rep('x', 900)) end" 0`);
     nodes.advance(1_000);
-    stop(nodes, leader);
+    nodes.stop(leader);
     restart(nodes, first);
     expect(nodes.client(first).call('COTERIE GROUPS BOOTSTRAP 0 FORCE')).toBe('+OK');
     const opened = vi.spyOn(nodes, 'diskOf');
@@ -101,7 +92,7 @@ describe('A replica that a forced recovery discards', () => {
 
   it('is copied by the next process after a crash', SLOW, () => {
     const { nodes, copies, isOnDisk, votes } = discarded();
-    stop(nodes, 'n1');
+    nodes.stop('n1');
     restart(nodes, 'n1');
     expect([isOnDisk(), votes(), copies.length]).toEqual([true, false, 2]);
   });

@@ -50,13 +50,10 @@ describe('Voters and leaders of shards', () => {
 
   it('do not wait for a dead node, move to it when it returns, and then stay', SLOW, () => {
     const nodes = new ShardedNodes({ durability: 'sync' }, 4);
-    nodes.disconnect('n4');
-    nodes.kill('n4');
+    nodes.stop('n4');
     nodes.reshard(4);
     nodes.advanceUntil(() => isBalanced(nodes));
-    nodes.start('n4');
-    nodes.advance(100);
-    nodes.connect('n4');
+    nodes.bringBack('n4');
     nodes.advanceUntil(() => isBalanced(nodes));
     const before = shardsOf(nodes);
     nodes.advance(40_000);
@@ -98,8 +95,7 @@ describe.for([1, 4])('A dead voter with a disk, in a keyspace of %i shards,', sh
   /** @returns the node that was killed, and a test of whether it still votes. */
   function kill(nodes: ShardedNodes): readonly [dead: string, alive: string, votes: () => boolean] {
     const [alive, dead] = shardsOf(nodes)[0]!.voters as [string, string];
-    nodes.disconnect(dead);
-    nodes.kill(dead);
+    nodes.stop(dead);
     return [dead, alive, () => shardsOf(nodes, alive).some(({ voters }) => voters.includes(dead))];
   }
 

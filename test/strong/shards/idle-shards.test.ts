@@ -74,9 +74,7 @@ describe('An idle shard', () => {
   it('tells a restarted node its voters', SLOW, () => {
     const { nodes, observer } = quiescent({ durability: 'sync' });
     nodes.kill(observer);
-    nodes.start(observer);
-    nodes.advance(100);
-    nodes.connect(observer);
+    nodes.bringBack(observer);
     expect(nodes.client(observer).call(`INCR ${MOVES}`)).toBe(':1');
   });
 

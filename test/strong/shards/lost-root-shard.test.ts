@@ -14,8 +14,7 @@ function withLostRoot(): { nodes: ShardedNodes; survivor: string; idle: string }
   nodes.advance(3_000);
   const { shards } = nodes.keyspaceOf('n1').commands.describeShards();
   const [lost, survivor] = shards.map(({ voters }) => voters[0]!) as [string, string];
-  nodes.disconnect(lost);
-  nodes.kill(lost);
+  nodes.stop(lost);
   nodes.advance(3_000);
   return { nodes, survivor, idle: [...nodes.nodes.keys()].find(name => name !== survivor)! };
 }

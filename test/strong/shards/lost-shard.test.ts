@@ -7,8 +7,7 @@ import { MOVES, ShardedNodes, STAYS } from './sharded-nodes.ts';
 /** Leaves only the survivor running, with the map from before a resharding. @returns what restarts the others. */
 function missResharding(nodes: ShardedNodes, survivor: string, shards: number): () => void {
   const others = [...nodes.nodes.keys()].filter(name => name !== survivor);
-  nodes.disconnect(survivor);
-  nodes.kill(survivor);
+  nodes.stop(survivor);
   nodes.advance(3_000);
   nodes.reshard(shards);
   nodes.advance(1_000);
@@ -16,9 +15,7 @@ function missResharding(nodes: ShardedNodes, survivor: string, shards: number): 
   nodes.start(survivor);
   nodes.advance(20_000);
   return () => {
-    for (const name of others) nodes.start(name);
-    nodes.advance(200);
-    for (const name of others) nodes.connect(name);
+    nodes.bringBack(...others);
     nodes.advance(15_000);
   };
 }
@@ -30,8 +27,7 @@ it('a lost shard delays no other, and gets its slots and scripts back when it is
     .keyspaceOf('n1')
     .commands.describeShards()
     .shards.map(({ voters }) => voters[0]!);
-  nodes.disconnect(lost!);
-  nodes.kill(lost!);
+  nodes.stop(lost!);
   nodes.start(lost!);
   nodes.connect(lost!);
   nodes.advance(5_000);
@@ -52,16 +48,13 @@ it('a shard without a majority fails its requests at once, and serves again when
   const { shards } = nodes.keyspaceOf('n1').commands.describeShards();
   const [root, lost] = shards.map(({ voters }) => voters[0]!) as [string, string];
   const client = nodes.client(root, `MSET ${MOVES} 1 ${STAYS} 2`);
-  nodes.disconnect(lost);
-  nodes.kill(lost);
+  nodes.stop(lost);
   nodes.advance(10_000);
   for (const line of [`GET ${MOVES}`, `INCR ${MOVES}`, `GET ${STAYS}`]) client.send(line);
   nodes.settle();
   client.session.resume();
   expect(client.received()).toMatch(/^(-UNAVAILABLE no leader: 0 of 1 voters reachable ){2}\$1 2$/);
-  nodes.start(lost);
-  nodes.advance(100);
-  nodes.connect(lost);
+  nodes.bringBack(lost);
   nodes.advance(2_000);
   expect(client.call(`GET ${MOVES}`)).toBe('$1 1');
 });
@@ -148,8 +141,7 @@ it('without the root shard the others stay ready, and give it their functions ba
   nodes.advance(10_000);
   const [root, first, healthy] = nodes.keyspaceOf('n1').commands.describeShards().shards;
   for (const { voters } of [root!, first!]) {
-    nodes.disconnect(voters[0]!);
-    nodes.kill(voters[0]!);
+    nodes.stop(voters[0]!);
   }
   nodes.advance(20_000);
   const [name, key] = [healthy!.voters[0]!, hashTagOf(healthy!.slots[0]!.first)];
@@ -172,8 +164,7 @@ it('commands that wait for a lost root shard replace no functions and indexes of
   nodes.advance(10_000);
   const { shards } = nodes.keyspaceOf('n1').commands.describeShards();
   const [lost, survivor] = shards.map(({ voters }) => voters[0]!) as [string, string];
-  nodes.disconnect(lost);
-  nodes.kill(lost);
+  nodes.stop(lost);
   nodes.advance(3_000);
   nodes.client(survivor).send('COTERIE GROUPS BOOTSTRAP 0/0 FORCE');
   for (let i = 0; i < 30; i++) {

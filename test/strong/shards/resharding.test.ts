@@ -121,8 +121,7 @@ describe('Resharding', () => {
     const client = nodes.client('n1', 'SWAPDB 0 2', 'SELECT 2');
     nodes.reshard(2);
     expect(client.call(`LLEN ${MOVES}`)).toBe(':0');
-    nodes.disconnect('n3');
-    nodes.kill('n3');
+    nodes.stop('n3');
     nodes.advance(25_000);
     expect(plain(client.call(`LRANGE ${MOVES} 0 -1`))).toBe('job');
   });

@@ -26,8 +26,7 @@ describe('A sharded keyspace', () => {
     nodes.advance(5_000);
     repeat(nodes, 150, i => `SET k${i} ${VALUE.repeat(4)}`);
     const maxMemoryBytes = nodes.keyspaceOf('n3').describe().usedBytes - 4_000;
-    nodes.disconnect('n3');
-    nodes.kill('n3');
+    nodes.stop('n3');
     nodes.start('n3');
     nodes.connect('n3');
     nodes.advanceUntil(() => nodes.nodes.get('n3')!.cluster !== undefined);
@@ -196,8 +195,7 @@ describe('A sharded keyspace', () => {
     nodes.advance(5_000);
     expect(repeat(nodes, 100, i => `SET k${i} ${VALUE.repeat(4)}`)).toEqual([]);
     nodes.advance(1_000);
-    nodes.disconnect('n4');
-    nodes.kill('n4');
+    nodes.stop('n4');
     nodes.advance(15_000);
     expect(repeat(nodes, 10, i => `SET small${i} v`)).toEqual([]);
     expect(nodes.client('n2').call('COTERIE SHARDS 0')).toMatch(/no node has 0.\d MiB free for a replica of shard \d/);
