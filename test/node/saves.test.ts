@@ -35,7 +35,7 @@ class Bench {
 
   /** Lets the disk finish its work. */
   pass(): void {
-    this.time.run(this.time.nowMs + 1_000, () => false);
+    this.time.pass(1_000);
   }
 }
 

@@ -308,7 +308,7 @@ export class Nodes extends ManualNetwork<Envelope> {
   advance(ms: number): void {
     for (let passed = 0; passed < ms; passed += 20) {
       this.nowMs += 20;
-      this.#time.run(this.nowMs, () => false);
+      this.#time.run(this.nowMs);
       for (const node of this.nodes.values()) node.tick();
       this.settle();
     }

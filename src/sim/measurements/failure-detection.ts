@@ -37,14 +37,14 @@ export function measureDetection({ nodes, seed, crashes }: DetectionOptions): De
     },
   });
   const random = network.random.fork();
-  network.run(SETTLE_MS);
+  network.time.pass(SETTLE_MS);
   for (let i = 0; i < crashes; i++) {
-    network.run(SETTLE_MS + randomBelow(random, SETTLE_MS));
+    network.time.pass(SETTLE_MS + randomBelow(random, SETTLE_MS));
     const { name } = network.nodes[randomBelow(random, nodes)]!;
     const crashedMs = network.time.nowMs;
     firstSuspicionMs = Number.NaN;
     network.crash(name, 'silent');
-    const deadMs = network.runUntil(() => network.allBelieve(name, 'dead'), TIMEOUT_MS);
+    const deadMs = network.time.passUntil(() => network.allBelieve(name, 'dead'), TIMEOUT_MS);
     assert(deadMs !== undefined, `${name} has crashed and is not dead everywhere after ${TIMEOUT_MS} ms`);
     suspectedMs.push(firstSuspicionMs - crashedMs);
     deadEverywhereMs.push(deadMs);
@@ -100,7 +100,7 @@ export function watchHealth(options: HealthOptions, onHour: (hours: number) => v
     network.time.in(SETTLE_MS + randomBelow(random, MAX_PAUSE_MS), stall);
   }
   for (let left = options.hours; left > 0; left--) {
-    network.run(Math.min(left, 1) * 3_600_000);
+    network.time.pass(Math.min(left, 1) * 3_600_000);
     onHour(Math.min(options.hours, options.hours - left + 1));
   }
   return { stalls, stalledMs, messages: network.messages, suspicions: counts.suspect, deaths: counts.dead };
@@ -110,9 +110,9 @@ export function watchHealth(options: HealthOptions, onHour: (hours: number) => v
 export function measureIdleBytes(nodes: number, seed: number): number {
   const network = new MembershipNetwork({ nodes, seed });
   // By then round-robin pings have introduced each node to every other.
-  network.run(SETTLE_MS + nodes * 1_000);
+  network.time.pass(SETTLE_MS + nodes * 1_000);
   const [before, seconds] = [network.bytes, 120];
-  network.run(seconds * 1_000);
+  network.time.pass(seconds * 1_000);
   return (network.bytes - before) / nodes / seconds;
 }
 

@@ -102,23 +102,6 @@ export class MembershipNetwork {
     return this.running().every(({ name }) => this.allBelieve(name, 'alive'));
   }
 
-  run(ms: number): void {
-    this.time.run(this.time.nowMs + ms, () => false);
-  }
-
-  /**
-   * Runs until `condition` holds, which is checked every 10 ms. @returns the time it took, or undefined after
-   * `limitMs`.
-   */
-  runUntil(condition: () => boolean, limitMs: number): number | undefined {
-    const startMs = this.time.nowMs;
-    while (!condition()) {
-      if (this.time.nowMs - startMs >= limitMs) return undefined;
-      this.run(10);
-    }
-    return this.time.nowMs - startMs;
-  }
-
   /** @param how `reset`: the machine still runs and closes the connections. `silent`: it does not. */
   crash(name: NodeName, how: 'reset' | 'silent'): void {
     const node = this.node(name);
@@ -188,16 +171,12 @@ export class MembershipNetwork {
   }
 
   #startTicks(node: MembershipNode): void {
-    const { processId } = node;
     const tick = () => {
-      if (node.processId !== processId) return;
-      const { nowMs } = this.time;
-      if (node.stalledUntilMs > nowMs) return this.time.at(node.stalledUntilMs, tick);
-      node.swim.checkClock(nowMs);
-      node.swim.tick(nowMs);
-      this.time.in(TICK_MS, tick);
+      node.swim.checkClock(this.time.nowMs);
+      node.swim.tick(this.time.nowMs);
+      this.#do(node, TICK_MS, tick);
     };
-    this.time.in(1 + randomBelow(this.random, TICK_MS), tick);
+    this.#do(node, 1 + randomBelow(this.random, TICK_MS), tick);
   }
 
   #send(from: MembershipNode, to: NodeName, message: SwimMessage): boolean {

@@ -29,7 +29,7 @@ export class VirtualTime {
   }
 
   /** Runs events until `endMs`, or until `isDone` is true, which is checked after each. */
-  run(endMs: number, isDone: () => boolean): void {
+  run(endMs: number, isDone = (): boolean => false): void {
     const queue = this.#queue;
     while (queue.nextMs <= endMs) {
       this.#nowMs = queue.nextMs;
@@ -37,6 +37,20 @@ export class VirtualTime {
       if (isDone()) return;
     }
     this.#nowMs = endMs;
+  }
+
+  pass(ms: number): void {
+    this.run(this.#nowMs + ms);
+  }
+
+  /** @returns the time until the condition held, which is checked every 10 ms, or undefined after `boundMs`. */
+  passUntil(holds: () => boolean, boundMs: number): number | undefined {
+    const startMs = this.#nowMs;
+    while (!holds()) {
+      if (this.#nowMs - startMs >= boundMs) return undefined;
+      this.pass(10);
+    }
+    return this.#nowMs - startMs;
   }
 }
 

@@ -1,25 +1,5 @@
-import { Bootstrap } from '../../../src/cluster/bootstrap/bootstrap.ts';
-import type { BootstrapMessage } from '../../../src/cluster/bootstrap/bootstrap-messages.ts';
-import type { BootstrapEvent } from '../../../src/cluster/bootstrap/bootstrap-ports.ts';
-import type { BusAddress, PeerIdentity } from '../../../src/lib/ports/outbox.ts';
-import { randomHex } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
-
-export interface BenchNode {
-  readonly core: Bootstrap;
-  readonly identity: PeerIdentity;
-  readonly events: BootstrapEvent[];
-  readonly dialled: BusAddress[];
-  readonly hungUp: BusAddress[];
-  nowMs: number;
-}
-
-interface Sent {
-  readonly from: string;
-  readonly to: string;
-  readonly message: BootstrapMessage;
-}
+import { BootstrapProcess, type Sent } from './bootstrap-process.ts';
 
 /** Nodes that want to bootstrap a cluster. The test delivers each of their messages. */
 export class BootstrapBench {
@@ -27,38 +7,27 @@ export class BootstrapBench {
   /** The nodes that asked to join, and the response that they get. */
   readonly joiners: string[] = [];
   refusal: string | undefined;
-  readonly #nodes = new Map<string, BenchNode>();
+  readonly #nodes = new Map<string, BootstrapProcess>();
   readonly #random = new SeededRandom(1);
 
   /** Starts a process, and ends the node's earlier one. */
-  start(name: string, expectNodes: number, alone = false): BenchNode {
-    const at = { host: name, port: 16_379 };
-    const actor = `${name}.${randomHex(this.#random, 4)}`;
-    const identity = { name, actor, clusterId: '', bus: at, client: at, zone: 'z', weight: 1 };
-    const events: BootstrapEvent[] = [];
-    const dialled: BusAddress[] = [];
-    const hungUp: BusAddress[] = [];
-    const core = new Bootstrap(
-      { self: identity, expectNodes, alone, replaces: undefined, keyspaces: [] },
+  start(name: string, expectNodes: number, alone = false): BootstrapProcess {
+    const node = new BootstrapProcess(
+      { name, bus: { host: name, port: 16_379 }, expectNodes, alone },
       {
         random: this.#random,
         send: (to, message) => this.inFlight.push({ from: name, to, message }) > 0,
-        commonVersion: () => NEWEST_VERSION,
-        dial: address => dialled.push(address),
-        disconnect: address => hungUp.push(address),
         join: ({ name }) => {
           this.joiners.push(name);
           return this.refusal;
         },
-        event: event => events.push(event),
       },
     );
-    const node = { core, identity, events, dialled, hungUp, nowMs: 0 };
     this.#nodes.set(name, node);
     return node;
   }
 
-  node(name: string): BenchNode {
+  node(name: string): BootstrapProcess {
     return this.#nodes.get(name)!;
   }
 
@@ -69,13 +38,7 @@ export class BootstrapBench {
   }
 
   link(from: string, to: string): void {
-    this.node(to).core.heard(this.#identity(from));
-    this.node(from).core.linkUp(this.#identity(to));
-  }
-
-  #identity(name: string): PeerIdentity {
-    const { identity, core } = this.node(name);
-    return { ...identity, clusterId: core.cluster?.id ?? '' };
+    this.node(from).linkTo(this.node(to));
   }
 
   tick(name: string, ms = 100): void {

@@ -44,8 +44,8 @@ function troubled(seed: number, size: number, expectNodes: number, mayRestart: (
       if (isTrouble) action();
     });
   const restart = (name: string) => {
-    const node = network.node(name);
-    if (!node.running || !mayRestart(node.promised)) return;
+    const node = network.running.get(name);
+    if (node === undefined || !mayRestart(node.committed)) return;
     network.stop(name);
     network.time.in(1 + randomBelow(random, 150), () => network.start(name));
   };
@@ -64,18 +64,17 @@ function troubled(seed: number, size: number, expectNodes: number, mayRestart: (
   for (const name of names) network.time.in(1 + randomBelow(random, 1_500), () => network.start(name));
   const restarts = randomElement(random, [0, 0.05, 0.3])!;
   const breaks = randomElement(random, [0, 0.1, 0.3])!;
-  network.onSend = (from, to, { type }) => {
+  network.onSend = ({ from, to, message: { type } }) => {
     if (type === 'hello') return;
-    if (randomChance(random, restarts)) soon(60, () => restart(from.name));
-    if (randomChance(random, restarts)) soon(60, () => restart(to.name));
-    if (randomChance(random, breaks)) soon(20, () => cutForAWhile(from.name, to.name, 1_500));
-    if (randomChance(random, breaks)) soon(20, () => network.breakLink(to.name, from.name));
+    if (randomChance(random, restarts)) soon(60, () => restart(from));
+    if (randomChance(random, restarts)) soon(60, () => restart(to));
+    if (randomChance(random, breaks)) soon(20, () => cutForAWhile(from, to, 1_500));
+    if (randomChance(random, breaks)) soon(20, () => network.breakLink(to, from));
   };
-  network.time.run(9_000);
+  network.time.pass(9_000);
   isTrouble = false;
   network.healAll();
-  for (const from of network.nodes)
-    for (const to of network.nodes) if (from !== to) network.breakLink(from.name, to.name);
+  for (const from of names) for (const to of names) if (from !== to) network.breakLink(from, to);
   network.loss = 0;
   network.duplication = 0;
   network.stragglers = 0;
@@ -89,7 +88,7 @@ describe('Once messages flow, exactly one cluster is bootstrapped,', () => {
       const size = 2 + (seed % 4);
       const network = troubled(seed, size, size, () => true);
       expect(
-        network.time.runUntil(() => network.allBootstrapped(), 20_000),
+        network.time.passUntil(() => network.allBootstrapped(), 20_000),
         `seed ${seed}`,
       ).toBeDefined();
       expect(network.clusters().size, `seed ${seed}`).toBe(1);
@@ -101,8 +100,8 @@ describe('Once messages flow, exactly one cluster is bootstrapped,', () => {
       const size = 3 + (seed % 4);
       const network = troubled(seed, size, Math.floor(size / 2) + 1, promised => !promised);
       const isSettled = () =>
-        network.nodes.every(({ core, events }) => core.cluster ?? events.some(({ type }) => type === 'refused'));
-      expect(network.time.runUntil(isSettled, 30_000), `seed ${seed}`).toBeDefined();
+        network.all(({ core, events }) => core.cluster !== undefined || events.some(({ type }) => type === 'refused'));
+      expect(network.time.passUntil(isSettled, 30_000), `seed ${seed}`).toBeDefined();
       expect(network.clusters().size, `seed ${seed}`).toBe(1);
     }
   });

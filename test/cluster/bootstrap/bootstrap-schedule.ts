@@ -1,9 +1,7 @@
-import { Bootstrap } from '../../../src/cluster/bootstrap/bootstrap.ts';
 import type { BootstrapMessage } from '../../../src/cluster/bootstrap/bootstrap-messages.ts';
-import type { PeerIdentity } from '../../../src/lib/ports/outbox.ts';
-import { randomBelow, randomChance, randomElement, randomHex } from '../../../src/lib/random.ts';
+import { randomBelow, randomChance, randomElement } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
+import { BootstrapProcess, type Sent } from './bootstrap-process.ts';
 
 export interface ScheduleOptions {
   readonly size: number;
@@ -11,26 +9,11 @@ export interface ScheduleOptions {
   readonly seed: number;
   readonly steps: number;
   /** Whether this process may be restarted now. */
-  mayRestart(process: Process): boolean;
-}
-
-export interface Process {
-  readonly name: string;
-  readonly core: Bootstrap;
-  readonly identity: PeerIdentity;
-  nowMs: number;
-  /** Whether this process has ever proposed or promised. */
-  committed: boolean;
-}
-
-interface InFlight {
-  readonly from: string;
-  readonly to: string;
-  readonly message: BootstrapMessage;
+  mayRestart(process: BootstrapProcess): boolean;
 }
 
 export interface Outcome {
-  readonly processes: readonly Process[];
+  readonly processes: readonly BootstrapProcess[];
   /** The events, one line for each step, for the report of a failure. */
   readonly trace: readonly string[];
   readonly bootstraps: number;
@@ -49,7 +32,7 @@ const MAX_IN_FLIGHT = 40;
 export function runSchedule(options: ScheduleOptions): Outcome {
   const random = new SeededRandom(options.seed);
   const names = Array.from({ length: options.size }, (_, i) => 'abcdefgh'[i]!);
-  const inFlight: InFlight[] = [];
+  const inFlight: Sent[] = [];
   const trace: string[] = [];
   let bootstraps = 0;
   let restarts = 0;
@@ -62,35 +45,23 @@ export function runSchedule(options: ScheduleOptions): Outcome {
   /** If false, the messages with lists of candidates are always lost. */
   const passesLists = randomChance(random, 0.5);
 
-  const start = (name: string): Process => {
-    const at = { host: 'h', port: 1 };
-    const actor = `${name}.${randomHex(random, 2)}`;
-    const identity = { name, actor, clusterId: '', bus: at, client: at, zone: 'z', weight: 1 };
-    const core = new Bootstrap(
-      { self: identity, expectNodes: options.expectNodes, alone: false, replaces: undefined, keyspaces: [] },
+  const start = (name: string): BootstrapProcess =>
+    new BootstrapProcess(
+      { name, bus: { host: 'h', port: 1 }, expectNodes: options.expectNodes, alone: false },
       {
         random,
         send: (to, message) => {
-          if (message.type === 'promise' || message.type === 'propose') process.committed = true;
           put({ from: name, to, message: message.type === 'hello' && !passesLists ? withoutList(message) : message });
           return true;
         },
-        commonVersion: () => NEWEST_VERSION,
-        dial: () => {},
-        disconnect: () => {},
-        join: () => 'the ring cannot change',
         event: event => {
           if (event.type === 'bootstrapped') bootstraps++;
-          trace.push(
-            `  ${actor} ${event.type} ${'cluster' in event ? event.cluster.id.slice(0, 4) : JSON.stringify(event)}`,
-          );
+          const detail = 'cluster' in event ? event.cluster.id.slice(0, 4) : JSON.stringify(event);
+          trace.push(`  ${processes.get(name)!.identity.actor} ${event.type} ${detail}`);
         },
       },
     );
-    const process: Process = { name, core, identity, nowMs: 0, committed: false };
-    return process;
-  };
-  const put = (one: InFlight) => {
+  const put = (one: Sent) => {
     if (one.message.type === 'hello') {
       const older = inFlight.findIndex(({ from, to, message }) => {
         return message.type === 'hello' && from === one.from && to === one.to;
@@ -101,12 +72,7 @@ export function runSchedule(options: ScheduleOptions): Outcome {
     inFlight.push(one);
   };
   const processes = new Map(names.map(name => [name, start(name)]));
-  const link = (from: string, to: string) => {
-    const [a, b] = [processes.get(from)!, processes.get(to)!];
-    const clusterOf = ({ core }: Process) => ({ clusterId: core.cluster?.id ?? '' });
-    b.core.heard({ ...a.identity, ...clusterOf(a) });
-    a.core.linkUp({ ...b.identity, ...clusterOf(b) });
-  };
+  const link = (from: string, to: string) => processes.get(from)!.linkTo(processes.get(to)!);
   const deliver = () => {
     if (inFlight.length === 0) return;
     const index = randomBelow(random, inFlight.length);
@@ -138,12 +104,12 @@ export function runSchedule(options: ScheduleOptions): Outcome {
     if (!options.mayRestart(former)) return;
     restarts++;
     trace.push(`${former.identity.actor} restarts`);
-    processes.set(former.name, start(former.name));
+    processes.set(victim, start(victim));
     // Some nodes notice at once.
     for (const name of names)
-      if (name !== former.name && randomChance(random, noticeChance)) {
-        if (randomChance(random, 0.7)) link(name, former.name);
-        if (randomChance(random, 0.7)) link(former.name, name);
+      if (name !== victim && randomChance(random, noticeChance)) {
+        if (randomChance(random, 0.7)) link(name, victim);
+        if (randomChance(random, 0.7)) link(victim, name);
       }
   };
 

@@ -51,7 +51,7 @@ describe('Bootstrap', () => {
     const names = ['n1', 'n2', 'n3', 'n4', 'n5'];
     const network = new BootstrapNetwork({ names, expectNodes: 5, seed: 7, seeds: ['n4'] });
     for (const name of names) network.start(name);
-    expect(network.time.runUntil(() => network.allBootstrapped(), 2_000)).toBeDefined();
+    expect(network.time.passUntil(() => network.allBootstrapped(), 2_000)).toBeDefined();
     const clusters = network.nodes.map(node => node.core.cluster);
     for (const cluster of clusters) expect(cluster).toEqual(clusters[0]);
     expect(clusters[0]?.topology.members.map(({ name, bus }) => [name, bus.port])).toEqual(
@@ -66,7 +66,7 @@ describe('Bootstrap', () => {
     const names = Array.from({ length: 100 }, (_, i) => `n${1_000 + i}`);
     const network = new BootstrapNetwork({ names, expectNodes: 100, seed: 1, seeds: ['n1000'] });
     for (const name of names) network.start(name);
-    expect(network.time.runUntil(() => network.allBootstrapped(), 5_000)).toBeDefined();
+    expect(network.time.passUntil(() => network.allBootstrapped(), 5_000)).toBeDefined();
     expect(network.clusters().size).toBe(1);
   });
 
@@ -75,12 +75,12 @@ describe('Bootstrap', () => {
     const network = new BootstrapNetwork({ names, expectNodes: 100, seed: 1, seeds: names });
     let messages = 0;
     let addresses = 0;
-    network.onSend = (_from, _to, message) => {
+    network.onSend = ({ message }) => {
       messages++;
       if (message.type === 'hello') addresses += message.candidates?.length ?? 0;
     };
     for (const [i, name] of names.entries()) network.time.in(1 + 300 * i, () => network.start(name));
-    expect(network.time.runUntil(() => network.allBootstrapped(), 32_000)).toBeDefined();
+    expect(network.time.passUntil(() => network.allBootstrapped(), 32_000)).toBeDefined();
     // Each node has to greet each other one, and to name it to each third one.
     expect(messages).toBeLessThan(4 * 100 ** 2);
     expect(addresses).toBeLessThan(100 ** 3);
@@ -91,10 +91,10 @@ describe('Bootstrap', () => {
     const network = new BootstrapNetwork({ names, expectNodes: 1, seed: 1, seeds: names });
     for (const from of names) for (const to of names) network.cut(from, to);
     for (const name of names) network.start(name);
-    network.time.runUntil(() => false, 9_000);
+    network.time.pass(9_000);
     expect(network.clusters().size).toBe(0);
     network.healAll();
-    expect(network.time.runUntil(() => network.allBootstrapped(), 2_000)).toBeDefined();
+    expect(network.time.passUntil(() => network.allBootstrapped(), 2_000)).toBeDefined();
     expect(network.clusters().size).toBe(1);
   });
 

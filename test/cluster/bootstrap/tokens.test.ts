@@ -8,7 +8,7 @@ describe('The tokens of a member', () => {
   it('are 256 in a new cluster', () => {
     const network = new BootstrapNetwork({ names: NAMES, expectNodes: 3, seed: 1, seeds: NAMES });
     for (const name of NAMES) network.start(name);
-    expect(network.time.runUntil(() => network.allBootstrapped(), 2_000)).toBeDefined();
+    expect(network.time.passUntil(() => network.allBootstrapped(), 2_000)).toBeDefined();
     expect(network.nodes.map(({ core }) => core.cluster?.tokens)).toEqual([256, 256, 256]);
   });
 

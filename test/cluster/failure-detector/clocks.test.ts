@@ -5,7 +5,7 @@ const HOUR_MS = 3_600_000;
 
 function settled(nodes: number): ObservedNetwork {
   const network = new ObservedNetwork({ nodes, seed: 1 });
-  network.run(5_000);
+  network.time.pass(5_000);
   return network;
 }
 
@@ -24,14 +24,14 @@ describe('A node whose wall clock is set wrong', () => {
     aheadMs => {
       const network = settled(5);
       network.node('n3').clockAheadMs = aheadMs;
-      network.run(100);
+      network.time.pass(100);
       expect(judge(network, 'n3')).toEqual({ state: 'off', offsetMs: expect.closeTo(aheadMs, -2) });
-      network.run(1_000);
+      network.time.pass(1_000);
       for (const { name } of network.nodes) {
         expect(offBy(network, name)).toEqual(['n3']);
         if (name !== 'n3') expect(judge(network, name).state).toBe('ok');
       }
-      network.run(5_000);
+      network.time.pass(5_000);
       expect(network.node('n1').swim.clockOffsetOf('n3')).toBeCloseTo(aheadMs, -2);
     },
   );
@@ -39,16 +39,16 @@ describe('A node whose wall clock is set wrong', () => {
   it('is trusted again when its clock is right', () => {
     const network = settled(3);
     network.node('n3').clockAheadMs = HOUR_MS;
-    network.run(2_000);
+    network.time.pass(2_000);
     network.node('n3').clockAheadMs = 0;
-    network.run(2_000);
+    network.time.pass(2_000);
     for (const { name } of network.nodes) expect(offBy(network, name)).toEqual([]);
   });
 
   it('does not affect the verdicts of the others', () => {
     const network = settled(5);
     network.node('n3').clockAheadMs = HOUR_MS;
-    network.run(10_000);
+    network.time.pass(10_000);
     expect(network.nodes.map(({ name }) => judge(network, name).state)).toEqual(['ok', 'ok', 'off', 'ok', 'ok']);
   });
 });
@@ -57,7 +57,7 @@ describe('Clocks that are wrong by half a second', () => {
   it('are accepted', () => {
     const network = settled(20);
     for (const node of network.nodes) node.clockAheadMs = node.index % 2 === 0 ? 500 : -500;
-    network.run(20_000);
+    network.time.pass(20_000);
     for (const { name } of network.nodes) expect(judge(network, name).state, name).toBe('ok');
   });
 
@@ -65,7 +65,7 @@ describe('Clocks that are wrong by half a second', () => {
     const network = settled(5);
     for (let i = 0; i < 10; i++) {
       network.stall('n2', 3_000);
-      network.run(4_000);
+      network.time.pass(4_000);
       for (const { name } of network.nodes) expect(judge(network, name).state, name).toBe('ok');
     }
   });

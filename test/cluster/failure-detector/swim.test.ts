@@ -12,8 +12,8 @@ import { ObservedNetwork } from './observed-network.ts';
 /** A network whose nodes have all heard of each other and have no news left. */
 function settled(nodes: number, seed: number, loss = 0): ObservedNetwork {
   const network = new ObservedNetwork({ nodes, seed, loss });
-  expect(network.runUntil(() => network.allAlive(), 20_000)).toBeDefined();
-  network.run(3_000);
+  expect(network.time.passUntil(() => network.allAlive(), 20_000)).toBeDefined();
+  network.time.pass(3_000);
   return network;
 }
 
@@ -30,7 +30,7 @@ describe('A cluster at its start', () => {
       'unknown',
     ]);
     expect(network.node('n1').swim.statusOf('stranger')).toBe('unknown');
-    expect(network.runUntil(() => network.allAlive(), 300)).toBeDefined();
+    expect(network.time.passUntil(() => network.allAlive(), 300)).toBeDefined();
     const n1 = network.events.filter(({ by }) => by === 'n1');
     expect(n1.map(({ type, member }) => `${member.name} ${type}`).sort()).toEqual([
       'n2 alive',
@@ -48,7 +48,7 @@ describe('A killed node', () => {
       const network = settled(nodes, seed);
       network.crash('n2', 'reset');
       expect(
-        network.runUntil(() => network.allBelieve('n2', 'dead'), 5_000),
+        network.time.passUntil(() => network.allBelieve('n2', 'dead'), 5_000),
         `seed ${seed}`,
       ).toBeDefined();
     }
@@ -58,7 +58,7 @@ describe('A killed node', () => {
     const network = settled(100, 1);
     const beforeMs = network.time.nowMs;
     network.crash('n2', 'reset');
-    expect(network.runUntil(() => network.allBelieve('n2', 'dead'), 6_000)).toBeDefined();
+    expect(network.time.passUntil(() => network.allBelieve('n2', 'dead'), 6_000)).toBeDefined();
     const since = network.events.filter(({ nowMs }) => nowMs >= beforeMs);
     expect(new Set(since.map(({ member }) => member.name))).toEqual(new Set(['n2']));
     expect(since.find(({ type }) => type === 'suspect')!.nowMs - beforeMs).toBeLessThan(2_500);
@@ -79,7 +79,7 @@ describe('A node that falls silent', () => {
         const network = settled(nodes, seed);
         const beforeMs = network.time.nowMs;
         network.crash('n2', 'silent');
-        dead.push(network.runUntil(() => network.allBelieve('n2', 'dead'), 30_000)!);
+        dead.push(network.time.passUntil(() => network.allBelieve('n2', 'dead'), 30_000)!);
         suspected.push(network.events.find(({ type }) => type === 'suspect')!.nowMs - beforeMs);
       }
       expect(median(suspected)).toBeLessThan(2_500);
@@ -91,7 +91,7 @@ describe('A node that falls silent', () => {
     const network = settled(4, 1);
     network.cut('n1', 'n2');
     network.cut('n2', 'n1');
-    network.run(20_000);
+    network.time.pass(20_000);
     expect(network.events.filter(({ type }) => type !== 'alive')).toEqual([]);
   });
 });
@@ -116,7 +116,7 @@ describe('Healthy nodes', () => {
           };
           network.time.in(1_000 + randomBelow(random, 20_000), stall);
         }
-        network.run(300_000);
+        network.time.pass(300_000);
         expect(network.events.filter(({ type }) => type === 'dead')).toEqual([]);
         suspicions += network.events.filter(({ type }) => type === 'suspect').length;
       }
@@ -150,9 +150,9 @@ describe('A node that stalls', () => {
     const network = settled(3, 1);
     for (let i = 0; i < 10; i++) {
       network.stall('n1', 6_000);
-      network.run(6_100);
+      network.time.pass(6_100);
       expect(network.node('n1').swim.healthScore).toBeGreaterThan(0);
-      network.run(4_000);
+      network.time.pass(4_000);
     }
     expect(network.events.filter(({ by, type }) => by === 'n1' && type !== 'alive')).toEqual([]);
   });
@@ -165,16 +165,16 @@ describe('A node that stalls', () => {
     swim.observeLag(500);
     swim.observeLag(500);
     expect(swim.healthScore).toBe(1);
-    network.run(5_000);
+    network.time.pass(5_000);
     expect(swim.healthScore).toBe(0);
   });
 
   it('is declared dead in the end, and is alive for all others as soon as it refutes that', () => {
     const network = settled(5, 1);
     network.stall('n3', 15_000);
-    expect(network.runUntil(() => network.allBelieve('n3', 'dead'), 9_000)).toBeDefined();
-    network.run(15_000 - 9_000);
-    expect(network.runUntil(() => network.allBelieve('n3', 'alive'), 12_000)).toBeDefined();
+    expect(network.time.passUntil(() => network.allBelieve('n3', 'dead'), 9_000)).toBeDefined();
+    network.time.pass(15_000 - 9_000);
+    expect(network.time.passUntil(() => network.allBelieve('n3', 'alive'), 12_000)).toBeDefined();
     expect(network.node('n1').swim.memberOf('n3')!.incarnation).toBeGreaterThan(0);
     expect(network.events.some(({ type }) => type === 'restarted')).toBe(false);
   });
@@ -185,10 +185,10 @@ describe('A restarted node', () => {
     const network = settled(5, 1);
     const former = network.node('n1').swim.memberOf('n2')!;
     network.crash('n2', 'reset');
-    network.run(200);
+    network.time.pass(200);
     network.restart('n2');
-    expect(network.runUntil(() => network.allAlive(), 500)).toBeDefined();
-    network.run(10_000);
+    expect(network.time.passUntil(() => network.allAlive(), 500)).toBeDefined();
+    network.time.pass(10_000);
     for (const { name, swim } of network.nodes) {
       if (name === 'n2') continue;
       expect(swim.memberOf('n2')!.actor).not.toBe(former.actor);
@@ -202,11 +202,11 @@ describe('A restarted node', () => {
     const network = settled(5, 1);
     network.crash('n2', 'reset');
     network.restart('n2', network.time.nowMs + 3_600_000);
-    expect(network.runUntil(() => network.allAlive(), 2_000)).toBeDefined();
+    expect(network.time.passUntil(() => network.allAlive(), 2_000)).toBeDefined();
     network.crash('n2', 'silent');
-    expect(network.runUntil(() => network.allBelieve('n2', 'dead'), 20_000)).toBeDefined();
+    expect(network.time.passUntil(() => network.allBelieve('n2', 'dead'), 20_000)).toBeDefined();
     network.restart('n2', network.time.nowMs);
-    expect(network.runUntil(() => network.allAlive(), 2_000)).toBeDefined();
+    expect(network.time.passUntil(() => network.allAlive(), 2_000)).toBeDefined();
     expect(network.node('n1').swim.memberOf('n2')!.actor).toBe(network.node('n2').swim.memberOf('n2')!.actor);
   });
 });
@@ -215,14 +215,14 @@ describe('A node that leaves', () => {
   it('has left at once for all others, and is never suspected', () => {
     const network = settled(5, 1);
     network.node('n2').swim.leave(network.time.nowMs);
-    network.run(10);
+    network.time.pass(10);
     expect(network.allBelieve('n2', 'left')).toBe(true);
     network.crash('n2', 'reset');
-    network.run(20_000);
+    network.time.pass(20_000);
     expect(network.allBelieve('n2', 'left')).toBe(true);
     expect(network.events.filter(({ type }) => type === 'suspect' || type === 'dead')).toEqual([]);
     network.restart('n2');
-    expect(network.runUntil(() => network.allAlive(), 500)).toBeDefined();
+    expect(network.time.passUntil(() => network.allAlive(), 500)).toBeDefined();
   });
 });
 
@@ -238,11 +238,11 @@ describe('A partition', () => {
     const isSplit = () =>
       left.every(a => right.every(b => network.node(a).swim.statusOf(b) === 'dead')) &&
       left.every(a => right.every(b => network.node(b).swim.statusOf(a) === 'dead'));
-    expect(network.runUntil(isSplit, 120_000)).toBeDefined();
-    network.run(60_000);
+    expect(network.time.passUntil(isSplit, 120_000)).toBeDefined();
+    network.time.pass(60_000);
     expect(isSplit()).toBe(true);
     network.healAll();
-    expect(network.runUntil(() => network.allAlive(), 20_000)).toBeDefined();
+    expect(network.time.passUntil(() => network.allAlive(), 20_000)).toBeDefined();
   });
 });
 
@@ -251,12 +251,12 @@ describe("A node's own state", () => {
     const network = settled(20, 1);
     network.node('n7').swim.setRebuilding(true);
     const isEverywhere = () => network.nodes.every(({ swim }) => swim.memberOf('n7')!.rebuilding);
-    expect(network.runUntil(isEverywhere, 2_000)).toBeDefined();
+    expect(network.time.passUntil(isEverywhere, 2_000)).toBeDefined();
     const changes = network.events.filter(({ type }) => type === 'changed');
     expect(changes).toHaveLength(19);
     network.node('n7').swim.setRebuilding(false);
     expect(
-      network.runUntil(() => network.nodes.every(({ swim }) => !swim.memberOf('n7')!.rebuilding), 2_000),
+      network.time.passUntil(() => network.nodes.every(({ swim }) => !swim.memberOf('n7')!.rebuilding), 2_000),
     ).toBeDefined();
   });
 
@@ -264,10 +264,10 @@ describe("A node's own state", () => {
     const network = settled(3, 1);
     for (const name of ['n2', 'n3']) network.cut('n1', name);
     network.node('n1').swim.setRebuilding(true);
-    network.run(1_000);
+    network.time.pass(1_000);
     network.healAll();
     expect(network.node('n2').swim.memberOf('n1')!.rebuilding).toBe(false);
     const isEverywhere = () => network.nodes.every(({ swim }) => swim.memberOf('n1')!.rebuilding);
-    expect(network.runUntil(isEverywhere, 2_000)).toBeDefined();
+    expect(network.time.passUntil(isEverywhere, 2_000)).toBeDefined();
   });
 });

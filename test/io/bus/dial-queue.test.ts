@@ -4,7 +4,7 @@ import { backoffMs, backoffStretch } from '../../../src/io/bus/backoff.ts';
 import { type Dialler, DialQueue } from '../../../src/io/bus/dial-queue.ts';
 import { DEFAULT_BUS_LIMITS } from '../../../src/io/bus/limits.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { VirtualTime } from '../../cluster/bootstrap/virtual-time.ts';
+import { VirtualTime } from '../../../src/sim/world/virtual-clock.ts';
 import { SLOW } from '../../support/long.ts';
 import { closeAll, impostor, join, startBus, until } from './support.ts';
 
@@ -82,9 +82,9 @@ describe('A node that waits for others to start', () => {
       time.in(waitMs, () => dial(attempt + 1));
     };
     for (let i = 0; i < addresses; i++) dial(0);
-    time.run(60_000);
+    time.pass(60_000);
     dials = 0;
-    time.run(60_000);
+    time.pass(60_000);
     return dials;
   }
 

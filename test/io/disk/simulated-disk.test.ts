@@ -8,7 +8,7 @@ describeDisk(
   async () => {
     const time = new VirtualTime();
     const drive = new SimulatedDrive(new SeededRandom(1), time, NO_DISK_FAULTS);
-    const pass = () => time.run(time.nowMs + 10_000, () => false);
+    const pass = () => time.pass(10_000);
     return {
       open: async name => drive.open(name),
       crash: async name => drive.crash(name),

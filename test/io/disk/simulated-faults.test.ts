@@ -25,7 +25,7 @@ function world(seed: number, rates: Partial<DiskFaultRates>): World {
     },
     found: disk => {
       const found = scanAll(disk);
-      time.run(time.nowMs + 1_000, () => false);
+      time.pass(1_000);
       return found;
     },
   };
@@ -43,9 +43,9 @@ function writeUntil({ time, drive }: World, disk: Disk, crashMs: number): number
     });
   };
   next();
-  time.run(crashMs, () => false);
+  time.run(crashMs);
   drive.crash('store');
-  time.run(crashMs + 10_000, () => false);
+  time.run(crashMs + 10_000);
   return flushed;
 }
 
@@ -88,7 +88,7 @@ describe('a simulated drive', () => {
     expect(again.lost).toBe(disk.lost);
     again.put(Buffer.of(1), Buffer.of(1));
     again.flush(() => {});
-    here.time.run(here.time.nowMs + 10, () => false);
+    here.time.pass(10);
     here.drive.crash('store');
     expect(here.open().lost).toBeUndefined();
   });
@@ -117,7 +117,7 @@ describe('a simulated drive', () => {
       });
     };
     next();
-    here.time.run(20_000, () => false);
+    here.time.run(20_000);
     expect(here.drive.counts['slow-flush']).toBeGreaterThan(3);
     expect(Math.max(...flushMs)).toBeGreaterThan(100);
     expect(flushMs.filter(ms => ms < 2).length).toBeGreaterThan(flushMs.length / 2);
@@ -128,16 +128,16 @@ describe('a simulated drive', () => {
     const disk = here.open();
     batchOf(1, disk);
     disk.flush(() => {});
-    here.time.run(10, () => false);
+    here.time.run(10);
     const failures: (DiskFailure | undefined)[] = [];
     here.drive.isReadOnly = true;
     batchOf(2, disk);
     disk.flush(failure => failures.push(failure));
-    here.time.run(20, () => false);
+    here.time.run(20);
     here.drive.isReadOnly = false;
     here.drive.isFull = true;
     disk.retry(failure => failures.push(failure));
-    here.time.run(30, () => false);
+    here.time.run(30);
     expect(failures.map(failure => failure?.kind)).toEqual(['read-only', 'full']);
     expect(here.drive.open('other')).toMatchObject({ kind: 'full' });
     expect((await here.found(disk)).entries).toEqual(modelAfter(1));

@@ -46,7 +46,7 @@ function opened(): SimulatedDisk {
 }
 
 function pass(): void {
-  time.run(time.nowMs + 1_000, () => false);
+  time.pass(1_000);
 }
 
 /** A durable log of a bootstrap member with these entries. */

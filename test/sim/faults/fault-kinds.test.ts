@@ -49,7 +49,7 @@ test('clocks start off by up to the skew, and diverge by up to the drift', () =>
   const [right, skewed, drifting] = [draw(0, 0), draw(500, 0), draw(0, 2)];
   const most = (clocks: readonly { aheadMs: number }[]) => Math.max(...clocks.map(({ aheadMs }) => Math.abs(aheadMs)));
   const begin = [right, skewed, drifting].map(most);
-  time.run(1_000_000, () => false);
+  time.run(1_000_000);
   const end = [right, skewed, drifting].map(most);
   expect([begin[0], end[0], begin[2]]).toEqual([0, 0, 0]);
   expect(begin[1]).toBeGreaterThan(250);

@@ -52,13 +52,13 @@ function pendingSlots(
   for (const each of [from, to]) network.open(each);
   const outbox = network.outboxOf(from);
   outbox.dial(VirtualNetwork.addressOf(1));
-  time.run(10, () => false);
+  time.run(10);
   for (const [message] of sent) {
     const bytes = Buffer.from(message);
     if (message.startsWith('!')) outbox.sendOrdered('n1', bytes);
     else outbox.send('n1', bytes);
   }
-  time.run(10_000, () => false);
+  time.run(10_000);
   return to.received.map(([message, atMs]) => [message, atMs - 10]);
 }
 
