@@ -40,6 +40,7 @@ import { SENTINEL } from './sentinel/sentinel.ts';
 import { commandCommand } from './server/command.ts';
 import { CONFIG } from './server/config.ts';
 import { DEBUG } from './server/debug.ts';
+import { FAILOVER } from './server/failover.ts';
 import { HOTKEYS } from './server/hotkeys.ts';
 import { INFO } from './server/info.ts';
 import { LATENCY } from './server/latency.ts';
@@ -121,6 +122,7 @@ export function createCommandTable(): CommandTable {
     CONFIG,
     ...TIME_SHUTDOWN_COMMANDS,
     ...WAIT_COMMANDS,
+    FAILOVER,
     MODULE,
     SLOWLOG,
     HOTKEYS,

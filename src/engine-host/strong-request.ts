@@ -2,7 +2,7 @@ import type { Blocking } from '../commands/core/blocking.ts';
 import type { Caller } from '../commands/core/caller.ts';
 import type { RegisteredCommand } from '../commands/core/registered-command.ts';
 import type { KillDone, KillTarget } from '../commands/ports/keyspaces.ts';
-import type { FeedGauges, ServerGroup, ServerShards } from '../commands/ports/replication.ts';
+import type { FailoverDone, FeedGauges, ServerGroup, ServerShards } from '../commands/ports/replication.ts';
 import { totalLength } from '../lib/sum.ts';
 import { transferMs } from '../lib/transfer-ms.ts';
 import { type DatabaseRange, lastDbOf } from '../protocol/redis/databases.ts';
@@ -195,6 +195,9 @@ export interface StrongCommands {
   readonly searches: { start(call: SearchCall): void };
   /** Kills the long scripts in all shards. */
   killScripts(target: KillTarget, done: KillDone): void;
+  /** As in `ReplicationPort`. @param shard undefined if the keyspace has only one. */
+  failOver(shard: number | undefined, to: string | undefined, timeoutMs: number, done: FailoverDone): void;
+  abortFailovers(error: string): void;
   /** Fails the requests of this node's clients now. Those that have not left this node will never run. */
   abortRequests(): void;
   readonly recovery: {

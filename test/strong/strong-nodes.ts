@@ -42,9 +42,13 @@ export function withLogLimits(limits: typeof DEFAULT_LOG_LIMITS): EngineFactory 
 /** Logs are compacted after four entries, so a voter that misses a few writes gets a snapshot. */
 export const withShortLogs = withLogLimits({ ...DEFAULT_LOG_LIMITS, compactAfterEntries: 4 });
 
+export function keyspaceOf(nodes: Nodes, name: string, db = STRONG.db): StrongKeyspace {
+  return nodes.node(name).cluster!.databases.get(db) as StrongKeyspace;
+}
+
 /** A node's member of the Raft group of a strong keyspace. */
 export function groupOf(nodes: Nodes, name: string, db = STRONG.db): StrongKeyspace['group'] {
-  return (nodes.node(name).cluster!.databases.get(db) as StrongKeyspace).group;
+  return keyspaceOf(nodes, name, db).group;
 }
 
 /** The group of the strong keyspace, as a node knows it. */

@@ -4,6 +4,7 @@ import { countSlots, SLOT_COUNT, type SlotRange, slotOf } from '../../protocol/r
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import { tuningOf } from '../core/redis-tunables.ts';
+import { CLUSTER_FAILOVER } from '../server/failover.ts';
 import { truncatedText } from '../syntax/arguments.ts';
 import { LOADING, notBootstrapped, quote } from '../syntax/errors.ts';
 import { writeData } from '../syntax/reply-map.ts';
@@ -176,6 +177,7 @@ const CLUSTER: Command = container(
     KEYSLOT,
     COUNTKEYSINSLOT,
     GETKEYSINSLOT,
+    CLUSTER_FAILOVER,
     ...SETUP_SUBCOMMANDS,
   ].map(ifClusterEnabled),
 );

@@ -22,7 +22,7 @@ import {
   wrongArity,
 } from '../syntax/errors.ts';
 
-/** The commands of `sentinel-port`: those of a Redis Sentinel, except for administration and publishing. */
+/** The commands of `sentinel-port`: those of a Redis Sentinel, except for configuration and publishing. */
 const SENTINEL_PORT_COMMANDS = new Set([
   'auth',
   'client',

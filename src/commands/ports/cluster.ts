@@ -145,6 +145,8 @@ export interface ClusterViewPort {
 export interface Sentinel {
   /** The name under which `SENTINEL MASTERS` lists the master. */
   readonly masterName: string;
+  /** The first database of the keyspace whose leader is the master; undefined if no keyspace is strong. */
+  readonly db: number | undefined;
   /** Why this node can serve no keyspace and refuses clients; undefined while it accepts them. */
   readonly refusal: string | undefined;
   /** Why this node names no master, and refuses clients on `sentinel-port`. Some clients query no other node otherwise. */

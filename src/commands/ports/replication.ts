@@ -48,6 +48,9 @@ export interface FeedGauges {
   readonly outboxAgeMs: number;
 }
 
+/** Called once: without an error if this node reaches the new leader. */
+export type FailoverDone = (error: string | undefined) => void;
+
 /** The Raft group of a strong keyspace, as this node sees it. */
 export interface ServerGroup {
   /** Whether the group has fewer voters than it should, and this node is not one of them. */
@@ -56,6 +59,8 @@ export interface ServerGroup {
   readonly isLagging?: boolean;
   /** Whether this node's voter is rebuilding its search indexes, after a start or a snapshot. */
   readonly isIndexing?: boolean;
+  /** Whether this node waits for the result of `failOver`. */
+  readonly isFailingOver?: boolean;
   readonly db: number;
   /** Only in a keyspace with several shards. */
   readonly shard?: number;
@@ -138,6 +143,10 @@ export interface ReplicationPort {
     isForced: boolean,
     done: (error: string | undefined) => void,
   ): void;
+  /** Moves the leadership of one of `groups` that is not `isFailingOver`. @param to by default any other voter. */
+  failOver(group: ServerGroup, to: string | undefined, timeoutMs: number, done: FailoverDone): void;
+  /** Ends all calls of `failOver` with this error reply. */
+  abortFailovers(error: string): void;
   /** An error reply unless the database is in a strong keyspace. */
   shards(db: number): ServerShards | string;
   /** Starts a resharding. Calls `done` once, with an error reply on failure. */

@@ -3,6 +3,7 @@ import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/co
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
 import type { ClusterPort, SentinelPort, ServerNode } from '../ports/cluster.ts';
+import { SENTINEL_FAILOVER } from '../server/failover.ts';
 import { truncatedText } from '../syntax/arguments.ts';
 import { type ReplyFields, writeData } from '../syntax/reply-map.ts';
 
@@ -109,5 +110,5 @@ function instanceOf({ client, clusterNodeId }: ServerNode, name: string, flags: 
 
 export const SENTINEL: Command = container(
   { name: 'sentinel', summary: 'Support clients of Redis Sentinel', since: '2.8.4', group: 'sentinel' },
-  [GET_MASTER, MASTERS, MASTER, SENTINELS, noReplicas('replicas'), noReplicas('slaves')],
+  [GET_MASTER, MASTERS, MASTER, SENTINELS, SENTINEL_FAILOVER, noReplicas('replicas'), noReplicas('slaves')],
 );

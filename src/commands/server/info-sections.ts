@@ -222,7 +222,7 @@ function replication(of: Server, connection: Connection): InfoFields {
   const standalone = { ...(isServing ? { role: 'master' } : WITHOUT_MASTER), connected_slaves: 0 };
   return {
     ...(endpoint === undefined ? standalone : roleOf(endpoint, offset)),
-    master_failover_state: 'no-failover',
+    master_failover_state: of.groups().some(({ isFailingOver }) => isFailingOver) ? 'waiting-for-sync' : 'no-failover',
     master_replid: of.runId,
     master_replid2: '0'.repeat(40),
     master_repl_offset: offset,

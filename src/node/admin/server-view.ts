@@ -175,6 +175,10 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
       if (commands === undefined) done(notStrong(db));
       else commands.recovery.begin(shard, isForced, done);
     },
+    failOver: ({ db, shard }, to, timeoutMs, done) => databaseOf(db)!.commands!.failOver(shard, to, timeoutMs, done),
+    abortFailovers(error) {
+      for (const { db } of options.keyspaces) databaseOf(db)?.commands?.abortFailovers(error);
+    },
     shards: db => databaseOf(db)?.commands?.describeShards() ?? whyNoShards(db),
     reshard(db, count, done) {
       const commands = databaseOf(db)?.commands;

@@ -109,10 +109,9 @@ const ELECTION_MS = 2_000;
  */
 export class NodeSentinel implements Sentinel {
   readonly masterName: string;
+  readonly db: number | undefined;
   refusal: string | undefined;
   readonly #host: SentinelHost;
-  /** The first database of the keyspace whose leader is the master; undefined if no keyspace is strong. */
-  readonly #db: number | undefined;
   readonly #isAllStrong: boolean;
   readonly #isDefaultStrong: boolean;
   readonly #timeoutMs: number;
@@ -135,7 +134,7 @@ export class NodeSentinel implements Sentinel {
     this.#host = host;
     this.#isAllStrong = strong.length === options.keyspaces.length;
     this.#isDefaultStrong = byDefault !== undefined;
-    this.#db = (byDefault ?? strong[0])?.db;
+    this.db = (byDefault ?? strong[0])?.db;
     this.#timeoutMs = options.cutOffTimeoutMs;
     this.#detector = new CutOffDetector(options.cutOffTimeoutMs);
     this.#announcer = new MasterAnnouncer(options.masterName, host.publish);
@@ -162,7 +161,7 @@ export class NodeSentinel implements Sentinel {
     const cluster = this.#host.cluster();
     if (cluster === undefined) return;
     const nowMs = this.#host.clock.monotonicMs();
-    const database = this.#db === undefined ? undefined : (cluster.databases.get(this.#db) as StrongDatabase);
+    const database = this.db === undefined ? undefined : (cluster.databases.get(this.db) as StrongDatabase);
     const master = agreedMaster(cluster, database);
     if (master !== undefined) this.#confirm(master, nowMs);
     if (database !== undefined) this.#checkCutOff(cluster, database, master !== undefined, nowMs);
@@ -197,7 +196,7 @@ export class NodeSentinel implements Sentinel {
 
   #describe(peer: Peer): ServerNode {
     const membership = this.#host.membership();
-    return membership.nodes(this.#db ?? 0).find(({ name }) => name === peer.name) ?? membership.self;
+    return membership.nodes(this.db ?? 0).find(({ name }) => name === peer.name) ?? membership.self;
   }
 
   #checkCutOff(cluster: Cluster, database: StrongDatabase, hasLeader: boolean, nowMs: number): void {
@@ -208,11 +207,11 @@ export class NodeSentinel implements Sentinel {
     if (this.#isAllStrong) this.refusal = reason;
     if (reason === undefined) {
       this.#evictedMs = Number.NEGATIVE_INFINITY;
-      if (wasCutOff) this.#host.log.info('no longer cut off from the majority of a strong keyspace', { db: this.#db! });
+      if (wasCutOff) this.#host.log.info('no longer cut off from the majority of a strong keyspace', { db: this.db! });
     } else if (!wasCutOff) {
       const clients = this.#evict(database, nowMs);
       this.#host.log.warn('cut off from the majority of a strong keyspace: disconnected its clients', {
-        db: this.#db!,
+        db: this.db!,
         clients,
       });
     } else if (this.#mayHaveAttracted && nowMs - this.#evictedMs >= 2 * this.#timeoutMs) {
@@ -223,8 +222,7 @@ export class NodeSentinel implements Sentinel {
   /** Closes the connections to the keyspace, as a crash would, except those of operators. @returns their number. */
   #evict(database: StrongDatabase, nowMs: number): number {
     const evicted = [...this.#host.sessions()].filter(
-      ({ connection, recorder }) =>
-        connection.selected.firstDb === this.#db && !recorder.latency?.command.isOperational,
+      ({ connection, recorder }) => connection.selected.firstDb === this.db && !recorder.latency?.command.isOperational,
     );
     for (const session of evicted) session.kick();
     // The clients will repeat their writes on another node. A queued one must not overwrite later ones after the partition.

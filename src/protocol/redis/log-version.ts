@@ -98,6 +98,7 @@ export const SINCE = {
   largeCollections: 8, // A CRDT collection has any size, and a deletion register deletes its fields.
   announcedPauses: 8, // A first owner tells the others for how long a transaction may keep it silent.
   slotVectors: 8, // A write names its writer's previous one in the slot, and sessions are vectors of slots.
+  plannedFailovers: 8, // Any node can ask the leader of a shard to transfer its leadership.
 } as const satisfies Record<string, LogVersion>;
 
 /** Validates the version of a committed entry or a snapshot. A replica can neither apply nor skip a newer one. */

@@ -1,6 +1,6 @@
 import { isMember } from '../../cluster/topology/topology.ts';
 import { joinKills, type KillDone, type KillTarget } from '../../commands/ports/keyspaces.ts';
-import type { FeedGauges, ServerGroup, ServerShards } from '../../commands/ports/replication.ts';
+import type { FailoverDone, FeedGauges, ServerGroup, ServerShards } from '../../commands/ports/replication.ts';
 import type { EngineHost } from '../../engine-host/engine-host.ts';
 import type { KeyspacePolicy } from '../../engine-host/policy.ts';
 import type { ClientQueue, RequestSource, StrongCommands, StrongRequest } from '../../engine-host/strong-request.ts';
@@ -9,7 +9,7 @@ import { sum } from '../../lib/sum.ts';
 import { errorIn } from '../../protocol/resp/encoded-reply.ts';
 import { internalRequest } from '../machine/requests/internal-request.ts';
 import { commandOf, WANT_SHARDS } from '../machine/shards/shard-commands.ts';
-import { isSharded } from '../machine/shards/shard-map.ts';
+import { isSharded, ROOT_SHARD, type ShardId } from '../machine/shards/shard-map.ts';
 import type { KeyspaceMemory } from '../shard/evictor.ts';
 import { BlockedClients } from './blocked-clients/blocked-clients.ts';
 import { FeedForwarder } from './change-feeds/feed-forwarder.ts';
@@ -123,6 +123,7 @@ export class KeyspaceCommands implements StrongCommands {
       localReads: shard.reads.localCount,
       ...(shard.lags && shard.view.voterCount > 1 && { isLagging: true }),
       ...(this.#warmUp.check(shard) && { isIndexing: true }),
+      ...(shard.failover.isInProgress && { isFailingOver: true }),
       ...(isSharded(map) && { shard: shard.id }),
     }));
   }
@@ -158,6 +159,14 @@ export class KeyspaceCommands implements StrongCommands {
 
   leaderOf(slot: number): NodeName | undefined {
     return this.#shards.ownerOf(slot).view.liveLeader;
+  }
+
+  failOver(shard: ShardId | undefined, to: NodeName | undefined, timeoutMs: number, done: FailoverDone): void {
+    this.#shards.get(shard ?? ROOT_SHARD)!.failover.begin(to, timeoutMs, done);
+  }
+
+  abortFailovers(error: string): void {
+    for (const { failover } of this.#shards.all) failover.end(error);
   }
 
   reshard(count: number, done: (error: string | undefined) => void): void {

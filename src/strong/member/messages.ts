@@ -39,6 +39,7 @@ export interface BlockedClient {
  * - `run` → `ran`: a node forwards its clients' requests to a voter. During a search, `running` renews its timeout.
  * - `wait` → `call` → `wait` or `leave`: a node registers blocked clients, and the leader wakes them.
  * - `kill` → `killed`: a node asks the leader to kill a long script.
+ * - `transfer`: a node asks the leader to transfer its leadership.
  * - `copy`: snapshots for RDB files, about the whole keyspace.
  * - `recovery`: `COTERIE GROUPS BOOTSTRAP`.
  * - `map-version` → `map`: the shard map, for a node that has an older one.
@@ -69,6 +70,7 @@ export type StrongMessage =
     }
   | ({ readonly type: 'kill' } & KillRequest)
   | ({ readonly type: 'killed' } & Parsed<typeof killed>)
+  | ({ readonly type: 'transfer' } & TransferRequest)
   | { readonly type: 'call'; readonly ids: readonly number[] }
   | { readonly type: 'leave'; readonly actor: string; readonly ids: readonly number[] };
 
@@ -171,8 +173,13 @@ export type KillRequest = Parsed<typeof kill>;
 /** Without an error, a script has been killed. */
 const killed = z.object({ id: natural, error: z.string().optional() });
 
+/** For the leader of this term. Without `to`, that chooses its successor. */
+const transfer = z.object({ term: natural, to: z.string().optional() });
+export type TransferRequest = Parsed<typeof transfer>;
+
 const parseKill = parserOf(kill.extend({ type: z.literal('kill') }));
 const parseKilled = parserOf(killed.extend({ type: z.literal('killed') }));
+const parseTransfer = parserOf(transfer.extend({ type: z.literal('transfer') }));
 const parsePoll = parserOf(poll);
 const parseReport = parserOf(report.extend({ type: z.literal('report') }));
 
@@ -196,6 +203,7 @@ const KIND = {
   'scripts-flushed': 21,
   kill: 32,
   killed: 33,
+  transfer: 34,
 } as const;
 /** This byte and the shard's id u32 precede the kind, except in the root shard. */
 const IN_SHARD = 9;
@@ -227,6 +235,7 @@ export function encodeStrong(db: number, message: StrongMessage, shard = ROOT_SH
     case 'report':
     case 'kill':
     case 'killed':
+    case 'transfer':
       out.raw(packToView(message));
       break;
     case 'map':
@@ -338,6 +347,8 @@ function read(input: ByteReader, kind: number): StrongMessage | undefined {
       return parseKill(unpack(input.rest()));
     case KIND.killed:
       return parseKilled(unpack(input.rest()));
+    case KIND.transfer:
+      return parseTransfer(unpack(input.rest()));
     case KIND.map: {
       const map = decodeMap(input.bytes());
       if (input.remaining === 0) return { type: 'map', map };

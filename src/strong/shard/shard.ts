@@ -30,6 +30,7 @@ import { GroupView } from './group-view.ts';
 import { BusyScript } from './long-scripts/busy-script.ts';
 import { ScriptSupervisor } from './long-scripts/script-supervisor.ts';
 import { MapAdoption } from './map-adoption.ts';
+import { PlannedFailover } from './planned-failover.ts';
 import { Quiescence } from './quiescence.ts';
 import { Reads } from './reads.ts';
 import { Admission } from './requests/admission.ts';
@@ -99,6 +100,7 @@ export class Shard implements ShardContext {
   readonly eviction: Evictor;
   readonly quiescence: Quiescence;
   readonly busyScript: BusyScript;
+  readonly failover: PlannedFailover;
   readonly #durability: Durability;
   readonly #log: Log;
   readonly #ports: ShardPorts;
@@ -149,7 +151,11 @@ export class Shard implements ShardContext {
     this.admission = new Admission(this, this.batcher);
     this.#supervisor = new ScriptSupervisor(this);
     this.busyScript = new BusyScript(this, this.router);
-    this.quiescence = new Quiescence(this, () => !this.batcher.isEmpty || this.busyScript.isKilling);
+    this.failover = new PlannedFailover(this);
+    this.quiescence = new Quiescence(
+      this,
+      () => !this.batcher.isEmpty || this.busyScript.isKilling || this.failover.isInProgress,
+    );
     this.waitReports = new WaitReports(this);
     this.#redelivery = new Redelivery(this);
     this.#expiry = new Expiry(group, host.later);
@@ -212,6 +218,7 @@ export class Shard implements ShardContext {
   abortRequests(): void {
     this.batcher.abort();
     this.busyScript.abort();
+    if (this.failover.isInProgress) this.failover.end(`UNAVAILABLE ${this.view.unavailableReason()}`);
   }
 
   /** As in `ServerShards`. */
@@ -289,6 +296,8 @@ export class Shard implements ShardContext {
         return this.#supervisor.kill(from, message);
       case 'killed':
         return this.busyScript.killed(message.id, message.error);
+      case 'transfer':
+        return this.voters.requestTransfer(message);
       case 'wait':
         if (this.view.servesAsLeader) this.#waits.wait(from, message.actor, message.clients, message.areAll);
         return;
@@ -359,6 +368,7 @@ export class Shard implements ShardContext {
       this.admission.tick();
       this.#supervisor.check();
       this.busyScript.tick();
+      this.failover.tick();
       if (this.group.leads) this.voters.tick(this.#report(), this.view.topology, nowMs);
       this.disk.handOver();
     }

@@ -10,7 +10,7 @@ import { nextStep, type VoterCandidate, type VoterPool, votersWanted } from '../
 import { compareGenerations, FIRST_GENERATION } from '../machine/generation.ts';
 import type { Group } from '../member/group.ts';
 import { HANDOVER_MARGIN_BYTES } from '../member/member-space.ts';
-import type { GroupStatus, MemberStatus, Poll, Report, StrongMessage } from '../member/messages.ts';
+import type { GroupStatus, MemberStatus, Poll, Report, StrongMessage, TransferRequest } from '../member/messages.ts';
 import { scriptStatusOf } from '../member/script-status.ts';
 import { Absences } from './absences.ts';
 import { LeaderRegion } from './leader-region.ts';
@@ -19,6 +19,8 @@ import { VoterDrain } from './voter-drain.ts';
 
 const POLL_MS = 500;
 const MAX_UNANSWERED_POLLS = 2;
+/** A transfer that fails delays writes for an election timeout. So one on request leaves this long to the next. */
+const REQUESTED_TRANSFER_MS = 2_000;
 
 /**
  * The number of voters in a cluster of this size. An even number tolerates no more failures than the next lower one,
@@ -73,6 +75,9 @@ export class Voters {
   #hasStep = false;
   /** On the leader: each node's last report. */
   readonly #reports = new Map<NodeName, Report>();
+  /** Until the next tick. */
+  #transferRequest: TransferRequest | undefined;
+  #nextRequestedTransferMs = 0;
   #drain: VoterDrain | undefined;
   /** Set while the leader is removing this node's member. */
   #draining: MemberId | undefined;
@@ -177,9 +182,16 @@ export class Voters {
     this.#drain?.reported(report);
   }
 
+  /** For a `PlannedFailover`, which repeats its request. The leader ignores it unless the transfer can begin now. */
+  requestTransfer(request: TransferRequest): void {
+    this.#transferRequest = request;
+  }
+
   /** Call this often. It does nothing except on the leader. */
   tick(self: Report, topology: Topology, nowMs: number): void {
     const { leads, configuration, raft } = this.#group;
+    const request = this.#transferRequest;
+    this.#transferRequest = undefined;
     if (!leads || this.#group.isSilent) return;
     if (this.#term !== raft!.term) {
       // A node may have a new member id since this node's last term. With a stale report, that member would count as
@@ -191,6 +203,7 @@ export class Voters {
       this.#unanswered.clear();
       this.#leaderRegion = new LeaderRegion();
       this.#transferTargets.clear();
+      this.#nextRequestedTransferMs = 0;
       this.#drain = undefined;
       this.#draining = undefined;
     }
@@ -214,7 +227,7 @@ export class Voters {
     this.#hasStep = step !== undefined;
     if (step?.member !== this.#drain?.member) this.#drain = undefined;
     if (this.#planned.length > 0 && !this.#prepare(step, nowMs)) return;
-    if (step === undefined) return this.#moveLeader(living, topology, nowMs);
+    if (step === undefined) return this.#moveLeader(living, topology, request, nowMs);
     // A leader transfers leadership instead of removing itself, which would cost an election timeout.
     if (step.member !== this.#group.id || !this.transferLeadership()) this.#group.changeMembers(step);
     this.#group.memberLimits.update();
@@ -282,13 +295,19 @@ export class Voters {
     return peer?.isSelf === true || peer?.reachable === true;
   }
 
-  #moveLeader(living: readonly VoterCandidate[], topology: Topology, nowMs: number): void {
+  #moveLeader(
+    living: readonly VoterCandidate[],
+    topology: Topology,
+    request: TransferRequest | undefined,
+    nowMs: number,
+  ): void {
     const { id, configuration, raft } = this.#group;
     // Only the sender can throttle writes to the pace of its snapshot.
     if (this.#group.keys.outgoing.isSending) return;
     const mayLead = (name: NodeName): boolean =>
       !this.#reports.get(name)?.isStopping && (this.#host.peerOf(name)?.diskRoomBytes ?? 0) > HANDOVER_MARGIN_BYTES;
     const voting = living.filter(each => configuration!.isVoter(each.id) && mayLead(each.name));
+    if (request?.term === raft!.term) return this.#transferOnRequest(voting, request.to, nowMs);
     const planned = voting.find(({ name }) => name === this.#planned[0]);
     if (planned !== undefined && this.#isHandoverDue && this.#isCurrent(planned)) {
       this.#isHandoverDue = false;
@@ -301,6 +320,17 @@ export class Voters {
     };
     const next = this.#leaderRegion.nextLeader(votersThere, raft!.log.commit, nowMs);
     if (next !== undefined) this.#group.transferLeadership(next);
+  }
+
+  /** Prefers this node's region, and then the longest log. */
+  #transferOnRequest(voting: readonly VoterCandidate[], to: NodeName | undefined, nowMs: number): void {
+    const { id, raft } = this.#group;
+    const isRemote = ({ name }: VoterCandidate): number => Number(this.#host.peerOf(name)!.isRemote);
+    const [next] = voting
+      .filter(voter => voter.id !== id && voter.name === (to ?? voter.name) && this.#isCurrent(voter))
+      .sort((a, b) => isRemote(a) - isRemote(b) || raft!.matchOf(b.id) - raft!.matchOf(a.id));
+    if (next === undefined || nowMs < this.#nextRequestedTransferMs) return;
+    if (this.#group.transferLeadership(next.id)) this.#nextRequestedTransferMs = nowMs + REQUESTED_TRANSFER_MS;
   }
 
   /** Writes pause until the target of a transfer has the whole log, so it must not be far behind. */

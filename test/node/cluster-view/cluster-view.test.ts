@@ -230,3 +230,16 @@ describe('In the default view', () => {
     expect(client.call('CLUSTER MEET n2 1')).toContain('--join');
   });
 });
+
+it("CLUSTER FAILOVER gives a replica's node the shards of its master, and no other", () => {
+  const nodes = new RedisView(3);
+  const [master, ...others] = nodes.masters;
+  const replica = master!.replicas[0]!;
+  expect(nodes.on(master!).call('CLUSTER FAILOVER')).toBe('-ERR You should send CLUSTER FAILOVER to a replica');
+  expect(nodes.on(replica).call('CLUSTER FAILOVER')).toBe('+OK');
+  nodes.advance(2_000);
+  const leaderOf = (shard: number) => nodes.masters.find(({ shards }) => shards.includes(shard))!.name;
+  expect(leaderOf(master!.shards[0]!)).toBe(replica.name);
+  for (const { name, shards } of others) expect(leaderOf(shards[0]!)).toBe(name);
+  nodes.expectEachKeyOnce();
+});

@@ -25,6 +25,6 @@ export interface ShardContext {
   readonly timeoutMs: number;
   /** @returns false if the message was certainly not sent. */
   send(to: Peer, message: StrongMessage): boolean;
-  /** Sends a message about blocked clients or kills. The receiver may be this node. */
+  /** Sends a message about blocked clients, kills or transfers. The receiver may be this node. */
   deliver(to: Peer, message: StrongMessage): void;
 }
