@@ -9,6 +9,7 @@ import { type HashKey, halfSipHash } from '../../lib/half-sip-hash.ts';
 import type { NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
 import { inRegion } from '../../lib/region.ts';
 import { countSlots } from '../../protocol/redis/slots.ts';
+import { replicasWanted } from '../../strong/shard/voters.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { ClusterMember } from '../member/cluster-member.ts';
 import type { NodeOptions } from '../options/node-options.ts';
@@ -138,7 +139,7 @@ export class MembershipView implements Membership {
     if (cluster === undefined || database === undefined) return [];
     const { owners } = cluster;
     const byName = new Map(nodes.map(node => [node.name, node]));
-    return cluster.ring.slotRanges(listLengthOf(database)).map(({ first, last, members }) => {
+    return cluster.ring.slotRanges(listLengthOf(database, cluster)).map(({ first, last, members }) => {
       const replicas = members.map(index => byName.get(owners[index]!.name)!);
       const live = replicas.filter(isUp);
       return { first, last, nodes: [...live, ...replicas.filter(node => !isUp(node))] };
@@ -174,7 +175,7 @@ export class MembershipView implements Membership {
   #slotCounts(cluster: Cluster, db: number): Map<Peer, { primary: number; replica: number }> {
     const counts = new Map(cluster.peers.map(peer => [peer, { primary: 0, replica: 0 }]));
     const database = this.#databaseOf(db);
-    const table = cluster.ring.table(database === undefined ? 1 : listLengthOf(database));
+    const table = cluster.ring.table(database === undefined ? 1 : listLengthOf(database, cluster));
     for (const [list, slots] of table.slotsByList().entries()) {
       const owners = table.lists[list]!;
       for (const [rank, index] of owners.entries()) {
@@ -210,9 +211,10 @@ function isUp(node: ServerNode): boolean {
   return node.status === 'alive' || node.status === 'suspect';
 }
 
-/** The number of nodes of each region that are listed for a slot. */
-function listLengthOf({ policy, replicaCount }: Database): number {
-  return policy.policy === 'strong' || policy.replicas === 'all' ? replicaCount : policy.replicas;
+/** The number of nodes of each region that are listed for a slot. It is cached, so it must follow from the ring. */
+function listLengthOf({ policy, replicaCount }: Database, { topology }: Cluster): number {
+  if (policy.policy === 'strong') return replicasWanted(policy, topology.members.length);
+  return policy.replicas === 'all' ? replicaCount : policy.replicas;
 }
 
 type Shards = ServerShards['shards'];
