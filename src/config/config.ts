@@ -97,6 +97,8 @@ export interface RedisConf {
   readonly passwordVariable: string;
   /** Whether `requirepass` is an option, which overrides the file. */
   readonly hasPasswordOption: boolean;
+  /** Whether the bus has a random secret, because nothing else would protect it like the client port. */
+  readonly acceptsNoNodes?: boolean;
   /** What a rewrite cannot remove, by `keyOf`: the directives of options, and the users and passwords of included files. */
   readonly elsewhere: ReadonlySet<string>;
   /** The `rename-command` directives, as `CommandRenames.text`. Undefined if there are none. */

@@ -73,6 +73,7 @@ export function serverConfig(
   const outputLimits = { ...defaultOutputLimits(config['output-buffer-limit']), ...translation.outputLimits };
   const redisConf: RedisConf = {
     ...secrets,
+    acceptsNoNodes: config.clusterSecret === host.randomSecret,
     file: host.file,
     elsewhere: host.elsewhere ?? new Set(),
     values: valuesOf(translation, host),
@@ -80,7 +81,7 @@ export function serverConfig(
     users: aclText,
     tunables,
   };
-  const hasClusterSecret = config.clusterSecret === host.randomSecret || (given('cluster-secret') ?? '') !== '';
+  const hasClusterSecret = redisConf.acceptsNoNodes || (given('cluster-secret') ?? '') !== '';
   return { ...config, hasClusterSecret, outputLimits, redisConf };
 }
 

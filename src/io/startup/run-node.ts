@@ -153,6 +153,8 @@ export class RunningNode {
     }
 
     if (this.#config.isBusClosed) await this.#orClose(this.#reopenBusForMembers());
+    if (this.#config.redisConf?.acceptsNoNodes)
+      this.#log.info('no other node can join this one until it is restarted with a cluster-secret', {});
     this.#bus.open();
     this.#seeds = new SeedFinder(this.#join, this.#log, address => this.#bus.dialSeed(address));
     this.#ticker = startTicking((nowMs, lagMs) => this.#supervise(nowMs, lagMs), this.#node);
@@ -210,6 +212,7 @@ export class RunningNode {
     const isLinked = others?.some(peer => peer.linked) === true;
     if (needsSeeds(others) && !node.member.hasLeft) this.#seeds.start();
     else this.#seeds.stop();
+    if (others === undefined && node.member.candidatesSeen <= 1 && !node.member.isLoading) this.#seeds.sawNoNode(nowMs);
     // One accepted link proves that this node owns its name, even if a third node disagrees.
     if (isLinked) this.#claim.accepted();
     if (this.#isSingleNodeCluster()) this.#accidentalBootstrap.alone(nowMs);

@@ -1,10 +1,14 @@
 import { isIP } from 'node:net';
 import type { Log } from '../../lib/ports/log.ts';
-import type { BusAddress } from '../../lib/ports/outbox.ts';
+import { type BusAddress, formatAddress } from '../../lib/ports/outbox.ts';
 import { HOST_LOOKUP } from '../bus/host-lookup.ts';
 
 /** Interval of DNS lookups while the node needs seeds. */
 const RETRY_MS = 1000;
+/** Nodes that start together find each other sooner. */
+const WARN_AFTER_MS = 10_000;
+const NO_SEED =
+  'no node to join has answered: check that one runs, and that join has its bus port. A single node in protected mode accepts others only with the same cluster-secret';
 
 /** Resolves a name to all its addresses. @throws when there are none, or no DNS server answers. */
 export type LookUp = (host: string) => Promise<readonly { readonly address: string }[]>;
@@ -31,6 +35,7 @@ export class SeedFinder {
   readonly #lookUp: LookUp;
   readonly #pending = new Set<BusAddress>();
   #timer: NodeJS.Timeout | undefined;
+  #warnAtMs: number | undefined;
   /** The last logged error by host, so that a repeated one is logged once. */
   readonly #loggedErrors = new Map<string, string>();
 
@@ -58,6 +63,14 @@ export class SeedFinder {
     };
     this.#timer = setInterval(round, RETRY_MS);
     round();
+  }
+
+  /** Call this at each tick while the node has no cluster, and knows no other node. It warns once. */
+  sawNoNode(nowMs: number): void {
+    this.#warnAtMs ??= nowMs + WARN_AFTER_MS;
+    if (nowMs < this.#warnAtMs || this.#join.length === 0) return;
+    this.#warnAtMs = Number.POSITIVE_INFINITY;
+    this.#log.warn(NO_SEED, { join: this.#join.map(formatAddress) });
   }
 
   stop(): void {
