@@ -4,11 +4,11 @@ import { countSlots, SLOT_COUNT, type SlotRange, slotOf } from '../../protocol/r
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import { tuningOf } from '../core/redis-tunables.ts';
-import { CLUSTER_FAILOVER } from '../server/failover.ts';
 import { truncatedText } from '../syntax/arguments.ts';
 import { LOADING, notBootstrapped, quote } from '../syntax/errors.ts';
 import { writeData } from '../syntax/reply-map.ts';
 import { CLUSTER_DEFAULTS, type ClusterCommand, type ClusterContext } from './cluster-command.ts';
+import { FAILOVER } from './cluster-failover.ts';
 import { SETUP_SUBCOMMANDS } from './cluster-setup.ts';
 import { isLive, type ServedRange, servedRanges, writeShards, writeSlots } from './cluster-slots.ts';
 import { COUNTKEYSINSLOT, GETKEYSINSLOT } from './keys-in-slot.ts';
@@ -177,7 +177,7 @@ const CLUSTER: Command = container(
     KEYSLOT,
     COUNTKEYSINSLOT,
     GETKEYSINSLOT,
-    CLUSTER_FAILOVER,
+    FAILOVER,
     ...SETUP_SUBCOMMANDS,
   ].map(ifClusterEnabled),
 );

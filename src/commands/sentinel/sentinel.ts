@@ -2,8 +2,8 @@ import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
+import { FAILOVER_DEFAULTS, type FailoverPorts, failOver, haveSuccessors } from '../core/failover.ts';
 import type { ClusterPort, SentinelPort, ServerNode } from '../ports/cluster.ts';
-import { SENTINEL_FAILOVER } from '../server/failover.ts';
 import { truncatedText } from '../syntax/arguments.ts';
 import { type ReplyFields, writeData } from '../syntax/reply-map.ts';
 
@@ -72,6 +72,21 @@ const SENTINELS: ConnectionCommand<ClusterPort> = {
   },
 };
 
+const FAILOVER: ConnectionCommand<FailoverPorts & SentinelPort> = {
+  ...SENTINEL_DEFAULTS,
+  ...FAILOVER_DEFAULTS,
+  group: 'sentinel',
+  usage: 'master-name',
+  summary: 'Make another node the master, whatever the name',
+  run(context) {
+    const { reply, server } = context;
+    const groups = server.groups().filter(({ db, shard = 0 }) => db === server.sentinel.db && shard === 0);
+    if (groups[0]?.isFailingOver) reply.error('INPROG Failover already in progress');
+    else if (!haveSuccessors(context, groups)) reply.error('NOGOODSLAVE No suitable replica to promote');
+    else failOver(context, groups);
+  },
+};
+
 const noReplicas = (name: string): ConnectionCommand => ({
   ...SENTINEL_DEFAULTS,
   name,
@@ -110,5 +125,5 @@ function instanceOf({ client, clusterNodeId }: ServerNode, name: string, flags: 
 
 export const SENTINEL: Command = container(
   { name: 'sentinel', summary: 'Support clients of Redis Sentinel', since: '2.8.4', group: 'sentinel' },
-  [GET_MASTER, MASTERS, MASTER, SENTINELS, SENTINEL_FAILOVER, noReplicas('replicas'), noReplicas('slaves')],
+  [GET_MASTER, MASTERS, MASTER, SENTINELS, FAILOVER, noReplicas('replicas'), noReplicas('slaves')],
 );

@@ -1,33 +1,9 @@
-import type { NodeName } from '../../lib/ports/outbox.ts';
-import { keyspaceWith } from '../../protocol/redis/databases.ts';
-import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
-import { ADMIN_DEFAULTS, type ConnectionCommand } from '../core/command.ts';
+import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
-import { replyOutcome } from '../core/replies.ts';
-import type { ClusterPort, ClusterViewPort, SentinelPort } from '../ports/cluster.ts';
-import type { KeyspacesPort } from '../ports/keyspaces.ts';
-import type { ReplicationPort, ServerGroup } from '../ports/replication.ts';
+import { FAILOVER_DEFAULTS, type FailoverPorts, failOver, followersOf, haveSuccessors } from '../core/failover.ts';
 import { isKeyword, truncatedText } from '../syntax/arguments.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../syntax/errors.ts';
-
-/*
- * Planned failovers transfer the leadership of Raft groups. The three commands differ in which groups they choose.
- * Unlike in Redis they reply when the new leaders serve, and the options that would give up writes change nothing.
- */
-
-type Ports = ClusterPort & ClusterViewPort & KeyspacesPort & ReplicationPort & SentinelPort;
-type Context = CommandContext<Ports>;
-
-const DEFAULT_TIMEOUT_MS = 10_000;
-
-const FAILOVER_DEFAULTS = {
-  ...ADMIN_DEFAULTS,
-  name: 'failover',
-  flags: ['admin', 'noscript', 'stale'],
-  isBarrier: true,
-  logVersion: SINCE.plannedFailovers,
-} as const;
 
 interface FailoverOptions {
   target?: { readonly host: string; readonly port: number };
@@ -35,7 +11,7 @@ interface FailoverOptions {
   isForced?: true;
 }
 
-export const FAILOVER: ConnectionCommand<Ports> = {
+export const FAILOVER: ConnectionCommand<FailoverPorts> = {
   ...FAILOVER_DEFAULTS,
   usage: '[TO (host port [FORCE])] [ABORT] [TIMEOUT milliseconds]',
   summary: 'Make other nodes lead the strong keyspaces and shards that this node leads',
@@ -81,71 +57,8 @@ function parseOptions(args: readonly Buffer[]): FailoverOptions | string {
   return options;
 }
 
-function abort({ reply, server }: Context): void {
+function abort({ reply, server }: CommandContext<FailoverPorts>): void {
   if (!server.groups().some(({ isFailingOver }) => isFailingOver)) return reply.error('ERR No failover in progress.');
   server.abortFailovers('ERR FAILOVER was aborted');
   reply.ok();
-}
-
-export const SENTINEL_FAILOVER: ConnectionCommand<Ports> = {
-  ...FAILOVER_DEFAULTS,
-  group: 'sentinel',
-  since: '2.8.4',
-  complexity: 'O(1)',
-  usage: 'master-name',
-  summary: 'Make another node the master, whatever the name',
-  run(context) {
-    const { reply, server } = context;
-    const groups = server.groups().filter(({ db, shard = 0 }) => db === server.sentinel.db && shard === 0);
-    if (groups[0]?.isFailingOver) reply.error('INPROG Failover already in progress');
-    else if (!haveSuccessors(context, groups)) reply.error('NOGOODSLAVE No suitable replica to promote');
-    else failOver(context, groups);
-  },
-};
-
-export const CLUSTER_FAILOVER: ConnectionCommand<Ports> = {
-  ...FAILOVER_DEFAULTS,
-  group: 'cluster',
-  flags: [...FAILOVER_DEFAULTS.flags, 'no_async_loading'],
-  usage: '[FORCE|TAKEOVER]',
-  summary: "Make this node lead its master's shards, or in the default view all shards of which it is a voter",
-  run(context) {
-    const { args, connection, reply, server } = context;
-    if (args.length > 3 || (args[2] !== undefined && !isKeyword(args[2], 'force') && !isKeyword(args[2], 'takeover')))
-      return reply.error(SYNTAX_ERROR);
-    const { name } = server.membership.self;
-    const endpoint = server.clusterView.endpointOf(connection);
-    const isInView = ({ db, shard = 0 }: ServerGroup): boolean =>
-      db === keyspaceWith(server.keyspaces(), connection.db)?.db && (endpoint?.shards.includes(shard) ?? true);
-    const groups = server.groups().filter(group => isInView(group) && followersOf(group).includes(name));
-    if (groups.length === 0) reply.error('ERR You should send CLUSTER FAILOVER to a replica');
-    else if (groups.some(({ isFailingOver }) => isFailingOver)) reply.error('ERR FAILOVER already in progress.');
-    else failOver(context, groups, name);
-  },
-};
-
-/** The voters other than the leader. */
-function followersOf({ leader, members }: ServerGroup): readonly NodeName[] {
-  return members.flatMap(({ node, isVoter }) => (isVoter && node !== leader ? node : []));
-}
-
-/** Whether there are groups, and each has a live follower. @param to the only one that counts. */
-function haveSuccessors({ server }: Context, groups: readonly ServerGroup[], to?: NodeName): boolean {
-  const live = server.membership.nodes(0).filter(({ name, status }) => status === 'alive' && name === (to ?? name));
-  return groups.length > 0 && groups.every(group => live.some(({ name }) => followersOf(group).includes(name)));
-}
-
-/** Replies when all groups have new leaders, or with the first error. */
-function failOver(
-  { connection, server }: Context,
-  groups: readonly ServerGroup[],
-  to?: NodeName,
-  timeoutMs = DEFAULT_TIMEOUT_MS,
-): void {
-  const fill = server.deferReply(connection);
-  const errors: (string | undefined)[] = [];
-  const done = (error: string | undefined): void => {
-    if (errors.push(error) === groups.length) fill(reply => replyOutcome(reply, errors.find(Boolean)));
-  };
-  for (const group of groups) server.failOver(group, to, timeoutMs, done);
 }
