@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { SLOW } from '../support/long.ts';
+import { until } from '../support/until.ts';
 import { ON_DISK, PRESET, startCluster } from './test-cluster.ts';
 
 const LARGE = 'x'.repeat(300_000);
@@ -30,7 +31,7 @@ it('Planned failovers fail no command of the clients on any node', SLOW, async (
     expect(await operator.call(command[0], ...command.slice(1))).toBe('OK');
     const master = await operator.call('SENTINEL', 'get-master-addr-by-name', 'mymaster');
     expect(master).not.toContain(`${leader.port}`);
-    await expect.poll(async () => (await cluster.leaderFirst())[0]).not.toBe(leader);
+    await until('the first node knows', async () => (await cluster.leaderFirst())[0] !== leader);
   }
   isWriting = false;
   expect(Math.min(...(await Promise.all(writers)))).toBeGreaterThan(0);

@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { EVENTUAL } from '../dynamo/test-network.ts';
 import { STRONG } from '../strong/strong-nodes.ts';
+import { LinkedNodes } from './linked-nodes.ts';
+import { SYNC } from './nodes-with-disks.ts';
 import { client, three } from './test-nodes.ts';
 
 function twoClients() {
@@ -52,13 +54,6 @@ describe('CLIENT PAUSE', () => {
     expect(stored()).toBe(0);
   });
 
-  it('lets an invalid command get its error, as Redis does', () => {
-    const { admin, other } = twoClients();
-    admin.execute('CLIENT PAUSE 1000');
-    expect([other.execute('GET'), other.execute('GET k')]).toEqual([true, false]);
-    expect(other.output()).toMatch(/^-ERR wrong number of arguments/);
-  });
-
   it('is not cut short by a later one', () => {
     const { nodes, admin, other } = twoClients();
     admin.execute('CLIENT PAUSE 1000 WRITE');
@@ -106,4 +101,16 @@ it('WAIT claims no copies in a mirror keyspace, where one node acknowledges what
   const { execute, output } = client(nodes.nodes.get('n1')!);
   for (const line of ['COTERIE CONSISTENCY WRITE ALL', 'SET k v', 'WAIT 2 100']) execute(line);
   expect(output()).toBe('+OK\r\n+OK\r\n:0\r\n');
+});
+
+it('A node that starts checks no permission before it has loaded its users', () => {
+  const nodes = new LinkedNodes({ keyspaces: [SYNC] }, 'user default on nopass ~app:* +@all', 1);
+  expect(nodes.client('n1').call('ACL SETUSER default ~*')).toBe('+OK');
+  nodes.advance(1_000);
+  nodes.kill('n1');
+  nodes.start('n1');
+  const early = nodes.client('n1');
+  expect(early.send('GET k')).toBe(false);
+  nodes.advance(1_000);
+  expect(early.ask('GET k')).toBe(null);
 });

@@ -4,9 +4,9 @@ import type { Origin, Subscriptions } from './subscriptions.ts';
 
 /**
  * What a command waits for: earlier replies to be sent, earlier commands to end, the end of `CLIENT PAUSE`, a search
- * index, its keyspace, eviction, or published messages to be sent.
+ * index, its keyspace, eviction, published messages to be sent, or the node's disk or bus to catch up.
  */
-export type WaitReason = 'replies' | 'order' | 'pause' | 'index' | 'keyspace' | 'eviction' | 'pubsub';
+export type WaitReason = 'replies' | 'order' | 'pause' | 'index' | 'keyspace' | 'eviction' | 'pubsub' | 'backpressure';
 
 /** The state of a connection, which outlives its commands. */
 export interface Connection {

@@ -341,8 +341,13 @@ export class ClientSocketPump implements Sender, Reader {
   #startCommands(): boolean {
     const { connection } = this.session;
     let untilMs: number | undefined;
+    connection.waitReason = undefined;
     for (let count = 1; !connection.isClosing; count++) {
-      if (this.#isPaused || this.#memory.replyMemory.isFull || this.#outputIsFull()) return false;
+      if (this.#isPaused || this.#memory.replyMemory.isFull || this.#outputIsFull()) {
+        const hasInput = this.#commands.isReady || this.#decoder.bufferedBytes > 0;
+        if (hasInput) connection.waitReason = this.#isPaused ? 'backpressure' : 'replies';
+        return false;
+      }
       if (count % COMMANDS_PER_CLOCK_READING === 0) {
         const nowMs = performance.now();
         untilMs ??= nowMs + MAX_RUN_MS;
