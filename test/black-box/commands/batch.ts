@@ -43,7 +43,9 @@ export class Batch {
     this.#commands = commands;
     this.#db = db;
     this.#sent = commands.map(args => (hasScripts && rng.chance(0.1) ? inScript(args, db, rng) : args));
-    this.#isTransaction = rng.chance(0.1);
+    // In databases 0 to 2, `OBJECT FREQ` runs after its transaction.
+    const keepsOrder = db === STRONG || !commands.some(args => commandOf(args).fullName === 'object|freq');
+    this.#isTransaction = rng.chance(0.1) && keepsOrder;
     const keys = keysOf(commands[0]!);
     const watch = db === STRONG && keys.length > 0 && rng.chance(0.3) ? [['WATCH', ...keys]] : [];
     this.requests = this.#isTransaction ? [...watch, ['MULTI'], ...this.#sent, ['EXEC']] : this.#sent;

@@ -13,9 +13,9 @@ const BY_NAME = new Map(ALL.map(command => [command.fullName, command]));
 const SENT_IN_CONTEXT =
   /^(?:eval.*|fcall.*|multi|exec|discard|watch|select|hello|flushdb|flushall|[ps]?(?:un)?subscribe|coterie\|(?:backup|link|node|reshard|consistency))$/;
 
-/** Commands that would stop the server or other clients, change what these may do, or end the replies. */
+/** Commands that would stop the server or other clients, change what these may do, end the replies or move a leader. */
 const DISRUPTIVE =
-  /^(?:shutdown|quit|reset|monitor|p?sync|replconf|wait|debug\|.*|sentinel\|.*|(?:ft\.)?config\|set|client\|(?:kill|pause|reply|unblock|tracking)|acl\|(?:setuser|deluser|load))$/;
+  /^(?:shutdown|(?:cluster\|)?failover|quit|reset|monitor|p?sync|replconf|wait|debug\|.*|sentinel\|.*|(?:ft\.)?config\|set|client\|(?:kill|pause|reply|unblock|tracking)|acl\|(?:setuser|deluser|load))$/;
 
 /** Commands on data that the Redis 7.2 of the comparison lacks. They have tests of their own. */
 const NOT_IN_REDIS_7_2 =
