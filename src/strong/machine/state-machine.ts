@@ -210,12 +210,13 @@ export class StateMachine {
   ): Steps<Replies> | undefined {
     assert(this.#paused === undefined, 'Cannot read: an entry has not ended');
     if (requests.some(mayTakeLong)) return undefined;
-    const { context } = this.databases.shared;
+    const { context, version: changes } = this.databases.shared;
     const { time, logVersion, limitBytes } = context;
     this.databases.shared.enter({ time, logVersion, limitBytes, workingLimits, local });
     this.effects.events.isDeferred = true;
     const replies = this.#readNow(requests, version);
     this.databases.shared.enter(context);
+    assert(local.expiresKeys || this.databases.shared.version === changes, 'Cannot end a read: it has changed a key');
     this.effects.events.isDeferred = false;
     if (replies === undefined) this.effects.events.drop();
     else this.effects.events.publish();
