@@ -16,7 +16,7 @@ const EXEMPT: Readonly<Record<string, string>> = {
   'It depends on the configuration, the members or bounded statistics, and not on the data': `acl command config debug
     hotkeys info lastsave latency lolwut memory module role shutdown slowlog time sentinel function|kill function|stats
     script|kill ft._list ft.config ft.info ft.aliasadd ft.aliasdel ft.aliasupdate`,
-  'It administers a cluster, and reads data only in pages': 'cluster coterie',
+  'It administers a cluster, and reads data only in pages': 'cluster coterie failover',
 };
 
 /** The commands that have neither a case nor a reason, and the exempt names that are no command. */
