@@ -108,6 +108,32 @@ describe('FAILOVER', () => {
     expect(leaderFirst(nodes)[0]).toBe(leader);
   });
 
+  it('leaves the former leader of the root shard without any shard for 30 s', () => {
+    const nodes = new ShardedNodes({ shards: 3 });
+    nodes.advance(40_000);
+    const [drained] = leaderFirst(nodes);
+    expect(nodes.client(drained).call('FAILOVER')).toBe('+OK');
+    for (let second = 0; second < 28; second++) {
+      nodes.advance(1_000);
+      expect(leadersOf(nodes, drained)).not.toContain(drained);
+    }
+    nodes.advanceUntil(() => new Set(leadersOf(nodes, drained)).size === 3);
+  });
+
+  it('is not passed on by a target that has restarted while the planned leader was drained', () => {
+    const nodes = new ShardedNodes({ shards: 3, durability: 'sync' });
+    nodes.advance(40_000);
+    const [root, planned] = leadersOf(nodes, 'n1') as [string, string];
+    const target = nodes.names.find(name => name !== root && name !== planned)!;
+    expect(nodes.client(planned).call(`FAILOVER TO ${addressOf(nodes, root)}`)).toBe('+OK');
+    nodes.stop(target);
+    nodes.bringBack(target);
+    nodes.advance(5_000);
+    expect(nodes.client(root).call(`FAILOVER TO ${addressOf(nodes, target)}`)).toBe('+OK');
+    nodes.advance(5_000);
+    expect(leadersOf(nodes, root)[1]).toBe(target);
+  });
+
   it('moves all shards that its node leads, also idle ones, and no other', () => {
     const nodes = new ShardedNodes({ shards: 6 });
     nodes.advance(40_000);
@@ -126,6 +152,19 @@ describe('SENTINEL FAILOVER', () => {
     const outsider = nodes.names.find(name => !members.some(({ node }) => node === name))!;
     expect(nodes.client(outsider).call('SENTINEL FAILOVER mymaster')).toBe('+OK');
     expect(groupSeenBy(nodes, outsider).leader).not.toBe(leader);
+  });
+
+  it('waits until its node reaches the leader', () => {
+    const nodes = new LinkedNodes();
+    const [leader, follower, other] = leaderFirst(nodes);
+    nodes.lost = ({ from, to }) => to === follower && from === leader;
+    nodes.advance(1_600);
+    const client = nodes.client(follower);
+    client.send('SENTINEL FAILOVER mymaster');
+    nodes.lost = () => false;
+    nodes.advanceUntil(() => !client.session.isWaiting);
+    expect(client.received()).toBe('+OK');
+    expect([follower, other]).toContain(leaderFirst(nodes)[0]);
   });
 
   it('sends no request that a node of 0.8.0 would not know', () => {

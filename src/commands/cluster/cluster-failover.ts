@@ -8,7 +8,7 @@ import type { ClusterCommand } from './cluster-command.ts';
 export const FAILOVER: ClusterCommand = {
   ...FAILOVER_DEFAULTS,
   group: 'cluster',
-  flags: [...FAILOVER_DEFAULTS.flags, 'no_async_loading'],
+  flags: ['admin', 'stale', 'no_async_loading'],
   usage: '[FORCE|TAKEOVER]',
   summary: "Make this node lead its master's shards, or in the default view all shards of which it is a voter",
   run(context) {

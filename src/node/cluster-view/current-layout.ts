@@ -41,6 +41,12 @@ export class CurrentLayout {
     return this.#layout ?? this.refresh();
   }
 
+  /** A layout that has the present leaders of all shards. */
+  get current(): EndpointLayout {
+    for (const { slots } of this.#shards) this.currentFor(slots[0]!.first);
+    return this.cached;
+  }
+
   /** A layout that has the slot's present leader. */
   currentFor(slot: number): EndpointLayout {
     const leader = this.#sources.commands()?.leaderOf(slot);

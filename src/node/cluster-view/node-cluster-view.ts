@@ -99,7 +99,7 @@ export class NodeClusterView implements ClusterView {
 
   endpointOf(connection: Connection): ClusterEndpoint | undefined {
     if (this.#layout === undefined || !this.#appliesTo(connection, connection.db)) return undefined;
-    return this.#endpointIn(this.#layout.cached, connection);
+    return this.#endpointIn(this.#layout.current, connection);
   }
 
   endpoints(): readonly ClusterEndpoint[] {

@@ -214,7 +214,10 @@ export function missingReplica(keyspaces: readonly Database[]): string | undefin
   for (const keyspace of keyspaces) {
     const voters = keyspace instanceof StrongKeyspace && !isSharded(keyspace.shards.map) ? keyspace.replicasOf(0) : [];
     if (voters.length > 0 && !voters.some(({ isSelf }) => isSelf))
-      return `${NO_REPLICA} ${keyspace.policy.name}: connect to ${voters.map(({ name }) => name).join(', ')}`;
+      return `${NO_REPLICA} ${keyspace.policy.name}: connect to ${voters
+        .map(({ name }) => name)
+        .sort()
+        .join(', ')}`;
   }
   return undefined;
 }

@@ -7,7 +7,8 @@ import type { ShardContext } from './requests/shard-context.ts';
 const REPEAT_MS = 100;
 
 interface Attempt {
-  readonly from: NodeName | undefined;
+  /** The first leader that this node has reached. */
+  from: NodeName | undefined;
   readonly to: NodeName | undefined;
   readonly deadlineMs: number;
   readonly done: FailoverDone;
@@ -33,11 +34,10 @@ export class PlannedFailover {
   /** As `ReplicationPort.failOver`. */
   begin(to: NodeName | undefined, timeoutMs: number, done: FailoverDone): void {
     const { host, view } = this.#shard;
-    if (!view.reachesLeader) return done(`UNAVAILABLE ${view.unavailableReason()}`);
-    if (!view.servesAsLeader && host.clusterVersion() < SINCE.plannedFailovers)
+    if (view.reachesLeader && !view.servesAsLeader && host.clusterVersion() < SINCE.plannedFailovers)
       return done(`UNAVAILABLE some nodes may run 0.8.0: send FAILOVER to the leader, ${view.leader}`);
     const nowMs = host.clock.monotonicMs();
-    this.#attempt = { from: view.leader, to, deadlineMs: nowMs + timeoutMs, done, repeatMs: nowMs };
+    this.#attempt = { from: undefined, to, deadlineMs: nowMs + timeoutMs, done, repeatMs: nowMs };
     this.tick();
   }
 
@@ -45,9 +45,10 @@ export class PlannedFailover {
     const attempt = this.#attempt;
     if (attempt === undefined) return;
     const { host, view, voters } = this.#shard;
-    const { from, to } = attempt;
     const nowMs = host.clock.monotonicMs();
     const leader = view.reachesLeader ? view.leaderPeer : undefined;
+    attempt.from ??= leader?.name;
+    const { from, to } = attempt;
     if (leader !== undefined && (to === undefined ? leader.name !== from : leader.name === to)) this.end(undefined);
     else if (nowMs >= attempt.deadlineMs) this.end(`ERR FAILOVER timed out: ${this.#obstacle(to)}`);
     else if (leader !== undefined && nowMs >= attempt.repeatMs) {
@@ -59,7 +60,7 @@ export class PlannedFailover {
 
   #obstacle(to: NodeName | undefined): string {
     const { view } = this.#shard;
-    if (!view.reachesLeader) return view.unavailableReason();
+    if (!view.reachesLeader) return 'this node reaches no leader';
     const causes = 'is behind, is stopping or lacks disk space, or the voters are changing';
     return `${view.leader} still leads, because ${to ?? 'every other voter'} ${causes}`;
   }

@@ -218,7 +218,7 @@ export class Shard implements ShardContext {
   abortRequests(): void {
     this.batcher.abort();
     this.busyScript.abort();
-    if (this.failover.isInProgress) this.failover.end(`UNAVAILABLE ${this.view.unavailableReason()}`);
+    this.failover.end('UNAVAILABLE this node no longer reaches the shard, whose leader may yet change');
   }
 
   /** As in `ServerShards`. */

@@ -168,7 +168,10 @@ export class Voters {
     this.#polled = { generation, term, isSettled, members };
     this.#applied.clear();
     if (isSettled && members.some(({ id }) => id === this.#group.id)) this.#draining = draining;
-    if (members[0] !== undefined && nodeOfActor(members[0].id) === this.#planned[0]) this.#isHandoverDue = false;
+    const voters = members.flatMap(({ id, isVoter }) => (isVoter ? nodeOfActor(id) : []));
+    // With the planned voters, the present leader has no reason to step down before it has made that attempt.
+    const areInPlace = voters.toSorted().join() === this.#planned.toSorted().join();
+    if (areInPlace || voters[0] === this.#planned[0]) this.#isHandoverDue = false;
   }
 
   reported(from: NodeName, report: Report): void {

@@ -231,6 +231,15 @@ describe('In the default view', () => {
   });
 });
 
+it('A node is a master as soon as it leads', () => {
+  const nodes = new RedisView(1);
+  const { name } = nodes.masters[0]!.replicas[0]!;
+  const client = nodes.client(name);
+  client.send('CLUSTER FAILOVER');
+  nodes.advanceUntil(() => nodes.keyspaceOf(name).group.leads);
+  expect(nodes.client(name).call('ROLE')).toContain('master');
+});
+
 it("CLUSTER FAILOVER gives a replica's node the shards of its master, and no other", () => {
   const nodes = new RedisView(3);
   const [master, ...others] = nodes.masters;

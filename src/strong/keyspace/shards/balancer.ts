@@ -31,7 +31,7 @@ export class Balancer {
   readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
   /** When each member was last seen down, on the monotonic clock. */
-  #downMs: ReadonlyMap<NodeName, number> = new Map();
+  #downMs = new Map<NodeName, number>();
   #nextCheckMs = 0;
   #plannedMs = 0;
   #recheckMs = 0;
@@ -67,6 +67,9 @@ export class Balancer {
     if (term !== this.#term) {
       // A new leader has yet to hear the nodes' `leader-region`.
       this.#term = term;
+      // Its predecessor has failed, or is being drained. Either way it must not get another shard's leadership at once.
+      const [predecessor] = shards[0]!.voters;
+      if (predecessor !== undefined && predecessor !== this.#host.self.name) this.#downMs.set(predecessor, nowMs);
       return undefined;
     }
     const hasLeaders = shards.map(({ id }) => this.#shards.get(id)!.view.hasHeardLeader);
